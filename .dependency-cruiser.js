@@ -1,38 +1,47 @@
-/** The floors of the house: what may import what. The map in CONTRIBUTING.md is the list of them. */
+/** Import layers: what may import what. */
 import { readFileSync } from 'node:fs';
 
-const guide = readFileSync(new URL('CONTRIBUTING.md', import.meta.url), 'utf8');
-const [, map] = /^src\/\n((?: {2}.*\n)+)/m.exec(guide);
-/** From the roof to the ground. */
-const floors = [...map.matchAll(/^ {2}(\S+)/gm)].map(
-  ([, name]) => `^src/${name.replace('.', '\\.')}`,
-);
+/** Each layer imports only from those after it. */
+const layers = [
+  'cli/',
+  'open/',
+  'schedule/',
+  'testing/',
+  'opentelemetry/',
+  'stores/',
+  'index.ts',
+  'api/',
+  'waiting/',
+  'lease/',
+  'store.ts',
+  'base/',
+].map((name) => `^src/${name.replace('.', '\\.')}`);
 
-const upwards = floors.slice(1).map((floor, index) => ({
-  name: `${floor.slice(5)} imports only from further down`,
+const upwards = layers.slice(1).map((layer, index) => ({
+  name: `${layer.slice(5)} imports only from further down`,
   severity: 'error',
-  from: { path: floor },
-  to: { path: floors.slice(0, index + 1) },
+  from: { path: layer },
+  to: { path: layers.slice(0, index + 1) },
 }));
 
 /** What the package's users import: see subpaths.json. */
 const subpaths = JSON.parse(readFileSync(new URL('subpaths.json', import.meta.url), 'utf8'));
 const entries = Object.values(subpaths).map((file) => `^${file.replaceAll('.', '\\.')}$`);
 
-/** They use the package as its users do: by its public names, with a copy of none. */
-const guests = ['^src/testing/', '^src/opentelemetry/'];
+/** These folders import the package by its public name, so their built files contain no copy of it. */
+const addOns = ['^src/testing/', '^src/opentelemetry/'];
 
 /** @type {import('dependency-cruiser').IConfiguration} */
 export default {
   forbidden: [
     ...upwards,
     {
-      name: 'every file is on the map',
+      name: 'every file is in a layer',
       severity: 'error',
       from: {},
-      to: { path: '^src/', pathNot: floors },
+      to: { path: '^src/', pathNot: layers },
     },
-    { name: 'no circle', severity: 'error', from: {}, to: { circular: true } },
+    { name: 'no cycle', severity: 'error', from: {}, to: { circular: true } },
     {
       name: 'a store knows of the core only the types of its contract, and base/',
       severity: 'error',
@@ -45,25 +54,25 @@ export default {
       from: { path: '^src/stores/' },
       to: { path: '^src/store\\.ts$', dependencyTypesNot: ['type-only'] },
     },
-    ...guests.flatMap((room) => [
+    ...addOns.flatMap((folder) => [
       {
-        name: `${room} knows public names only`,
+        name: `${folder} knows public names only`,
         severity: 'error',
-        from: { path: room },
-        to: { path: '^src/', pathNot: [room, '^src/index\\.ts$'] },
+        from: { path: folder },
+        to: { path: '^src/', pathNot: [folder, '^src/index\\.ts$'] },
       },
       {
-        name: `nobody knows ${room}`,
+        name: `nobody knows ${folder}`,
         severity: 'error',
-        from: { pathNot: room },
-        to: { path: room },
+        from: { pathNot: folder },
+        to: { path: folder },
       },
     ]),
     {
-      name: 'the command uses public names only',
+      name: 'the command and open/ use public names only',
       severity: 'error',
-      from: { path: '^src/cli/' },
-      to: { path: '^src/', pathNot: ['^src/(cli|base)/', ...entries] },
+      from: { path: '^src/(cli|open)/' },
+      to: { path: '^src/', pathNot: ['^src/(cli|open|base)/', ...entries] },
     },
   ],
   options: {

@@ -9,9 +9,9 @@ const entries = Object.entries(subpaths).map(
   ([subpath, source]) => [subpath.slice(2) || 'index', source] as const,
 );
 /** These modules import the library by its public name, so their files contain no copy of it. */
-const isGuest = ([name]: readonly [string, string]) => ['opentelemetry', 'testing'].includes(name);
-const guests = Object.fromEntries(entries.filter(isGuest));
-const library = Object.fromEntries(entries.filter((entry) => !isGuest(entry)));
+const isLayer = ([name]: readonly [string, string]) => ['opentelemetry', 'testing'].includes(name);
+const layers = Object.fromEntries(entries.filter(isLayer));
+const library = Object.fromEntries(entries.filter((entry) => !isLayer(entry)));
 
 /**
  * Makes every entry import all shared modules, so that these become one file. Otherwise the bundler creates about
@@ -20,9 +20,11 @@ const library = Object.fromEntries(entries.filter((entry) => !isGuest(entry)));
 const withShared: Plugin = {
   name: 'with-shared',
   setup({ initialOptions, onResolve, onLoad }) {
-    const shared = ['src/base', 'src/stores']
-      .flatMap((folder) => readdirSync(folder).map((file) => `${folder}/${file}`))
-      .filter((file) => file.endsWith('.ts') && !Object.values(library).includes(file));
+    const shared = ['src/base', 'src/stores/shared']
+      .flatMap((folder) =>
+        readdirSync(folder, { recursive: true }).map((file) => `${folder}/${file}`),
+      )
+      .filter((file) => file.endsWith('.ts'));
     initialOptions.inject = ['shared'];
     // Otherwise the bundler drops these imports, since package.json has `sideEffects: false` and nothing uses them.
     initialOptions.ignoreAnnotations = true;
@@ -98,9 +100,9 @@ export default defineConfig([
   },
   {
     ...common,
-    entry: guests,
+    entry: layers,
     esbuildPlugins: [withoutDocs],
-    onSuccess: () => writeCommonJs(Object.keys(guests)),
+    onSuccess: () => writeCommonJs(Object.keys(layers)),
   },
   {
     ...common,
@@ -116,7 +118,7 @@ export default defineConfig([
   },
   {
     ...common,
-    entry: { ...library, ...guests },
+    entry: { ...library, ...layers },
     format: ['esm', 'cjs'],
     dts: {
       only: true,

@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directories: ["/", "/bench", "/examples", "/site", "/tests", "/tests/dist"]
+    directories: ["/", "/bench", "/examples", "/site", "/tests", "/tests/package"]
     schedule:
       interval: monthly
     groups:

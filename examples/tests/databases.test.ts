@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { Pool } from 'pg';
 import { tryAcquire } from '../../src/api/acquire.js';
-import { PostgresStore } from '../../src/stores/postgres/postgres.js';
+import { PostgresStore } from '../../src/stores/postgres/index.js';
 import { altered, eventually } from '../../src/testing/fixture.js';
 import { openSchema } from '../../tests/support/servers/postgres.js';
 import { refreshReport, table as reports } from '../fence-postgres.js';

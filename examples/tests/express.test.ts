@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { after, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { subscribe } from '../../src/base/events.js';
-import { MemoryStore } from '../../src/stores/memory.js';
+import { MemoryStore } from '../../src/stores/memory/index.js';
 import { altered, eventually } from '../../src/testing/fixture.js';
 import { buildApp, type Payments } from '../express-idempotent.js';
 import { twoStores } from './two-stores.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MongoClient } from 'mongodb';
-import { MongoStore } from '../../src/stores/mongodb/mongodb.js';
+import { MongoStore } from '../../src/stores/mongodb/index.js';
 import { startMongodb, withoutMongodb } from '../../tests/support/servers/mongodb.js';
 import { type Report, writeReport } from '../mongodb-report.js';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { FileStore } from '../../src/stores/file/file.js';
+import type { FileStore } from '../../src/stores/file/index.js';
 import { callPartner } from '../rate-limit.js';
 import { acquireOne, tryAcquireOne } from '../slots.js';
 import { type Accounts, transfer } from '../transfer.js';

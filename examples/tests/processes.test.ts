@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { execa } from 'execa';
 import { tryAcquire } from '../../src/api/acquire.js';
-import { FileStore } from '../../src/stores/file/file.js';
+import { FileStore } from '../../src/stores/file/index.js';
 import { eventually } from '../../src/testing/fixture.js';
 import { compile } from '../../tests/support/workers.js';
 import { ownDirectory } from './two-stores.js';

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import { FileStore } from '../../src/stores/file/file.js';
+import { FileStore } from '../../src/stores/file/index.js';
 
 const root = await mkdtemp(join(tmpdir(), 'dlock-examples-'));
 after(() => rm(root, { recursive: true, maxRetries: 10 }));

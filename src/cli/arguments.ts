@@ -2,9 +2,7 @@
 import { parseArgs } from 'node:util';
 import ms, { type StringValue } from 'ms';
 import { shown } from '../base/shown.js';
-
-/** The arguments of the user are invalid. */
-export class UsageError extends Error {}
+import { UsageError } from '../open/errors.js';
 
 export type Verbosity = 'quiet' | 'normal' | 'verbose';
 

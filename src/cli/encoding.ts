@@ -5,7 +5,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
-import { UsageError } from './arguments.js';
+import { UsageError } from '../open/errors.js';
 
 /** The original bytes, or the decoded text on systems that do not show the bytes. */
 type Original = Buffer | string;

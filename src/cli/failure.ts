@@ -1,12 +1,12 @@
 /** Reports the error that ended a run, and chooses the status that dlock exits with. */
 import { LeaseLostError, StoreError } from '../index.js';
-import { UsageError } from './arguments.js';
-import { UnusableStore } from './client.js';
-import { StartError } from './command.js';
+import { UnusableStore } from '../open/client.js';
+import { UsageError } from '../open/errors.js';
 import { type ExitStatus, exitCodes } from './exit-status.js';
-import { withRemedy } from './remedies.js';
-import type { Reporter } from './reporter.js';
-import { Interrupted } from './signals.js';
+import { withRemedy } from './output/hints.js';
+import type { Reporter } from './output/reporter.js';
+import { StartError } from './process/command.js';
+import { Interrupted } from './process/signals.js';
 
 /** The command failed or was stopped. Thrown so that `once` does not record the period as done. */
 export class CommandFailed extends Error {

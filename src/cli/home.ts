@@ -2,8 +2,8 @@
 import { accessSync, constants, mkdirSync, statSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { shown } from '../base/shown.js';
-import { UnusableStore } from './client.js';
-import { listedUser } from './user.js';
+import { UnusableStore } from '../open/client.js';
+import { listedUser } from '../open/user.js';
 
 /** Below the home directory. */
 const subdirectory = '.local/state/dlock';

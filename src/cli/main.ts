@@ -1,15 +1,16 @@
 /** The command `dlock`, which runs another command while it holds a lock. See docs/cli.md. */
 import { once } from 'node:events';
-import { readArguments, type Settings, UsageError } from './arguments.js';
+import { UsageError } from '../open/errors.js';
+import { secretsOf } from '../open/store-url.js';
+import { readArguments, type Settings } from './arguments.js';
 import { refuseInvalidText } from './encoding.js';
 import { exitWith } from './exit.js';
 import { type ExitStatus, exitCodes } from './exit-status.js';
 import { withHint } from './failure.js';
-import { help, version } from './help.js';
-import { Messages } from './messages.js';
+import { help, version } from './output/help.js';
+import { Messages } from './output/messages.js';
+import { Signals } from './process/signals.js';
 import { run } from './run.js';
-import { Signals } from './signals.js';
-import { secretsOf } from './store-url.js';
 
 async function main(): Promise<ExitStatus> {
   try {

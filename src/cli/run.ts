@@ -2,18 +2,18 @@
 import { shown } from '../base/shown.js';
 import { within } from '../base/time-limit.js';
 import { type Lease, type Leases, type LockStore, StoreError, settled } from '../index.js';
+import { muteClients } from '../open/client.js';
 import type { Settings } from './arguments.js';
-import { muteClients } from './client.js';
-import { durationOf } from './duration.js';
 import { type ExitStatus, exitCodes } from './exit-status.js';
 import { CommandFailed, reportFailure } from './failure.js';
 import { type Outcome, runUnderLocks } from './locks.js';
-import type { Messages } from './messages.js';
-import { Reporter } from './reporter.js';
-import type { Signals } from './signals.js';
+import { durationOf } from './output/duration.js';
+import type { Messages } from './output/messages.js';
+import { Reporter } from './output/reporter.js';
+import type { Signals } from './process/signals.js';
+import { supervise } from './process/supervise.js';
 import { type NamedStore, storeNamedBy } from './store.js';
 import { StoreRetry } from './store-retry.js';
-import { supervise } from './supervise.js';
 
 /**
  * How long dlock waits for the store to confirm the release, in milliseconds. The limit is longest after a

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { causesOf } from '../base/errors.js';
 import { growingPauses } from '../base/pauses.js';
 import { StoreError, subscribe } from '../index.js';
-import { UnusableStore } from './client.js';
+import { UnusableStore } from '../open/client.js';
 
 /** The pauses between attempts grow from the first to the second of these, in milliseconds. */
 const shortestPause = 100;

@@ -1,10 +1,11 @@
 /** Opens the store that the user named. Loads only the modules that this store needs. */
 import type { LockStore } from '../index.js';
-import { type Settings, UsageError } from './arguments.js';
-import type { Connect, OpenStore, Place } from './backend.js';
-import { placeInDirectory } from './directory.js';
+import type { Connect, OpenStore, Place } from '../open/backend.js';
+import { placeInDirectory } from '../open/backends/file.js';
+import { UsageError } from '../open/errors.js';
+import { placesOf } from '../open/store-url.js';
+import type { Settings } from './arguments.js';
 import { userDirectory } from './home.js';
-import { placesOf } from './store-url.js';
 
 export interface NamedStore {
   /** Says where the locks are, without any password. */
@@ -49,7 +50,7 @@ async function openAll(places: readonly Place[], prefix: string | undefined): Pr
   const loaded = await Promise.all(places.map((place) => place.load({ prefix })));
   const [only] = loaded;
   if (only && loaded.length === 1) return typeof only === 'function' ? only() : only;
-  const { QuorumStore } = await import('../stores/quorum/quorum.js');
+  const { QuorumStore } = await import('../stores/quorum/index.js');
   return new QuorumStore(
     loaded.map((store, index) =>
       typeof store === 'function' ? lazyStore(store, places[index]?.canShare) : store,

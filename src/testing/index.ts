@@ -6,21 +6,21 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { basics } from './basics.js';
-import { connections } from './connections.js';
-import { expiry } from './expiry.js';
-import { extension } from './extension.js';
+import { basics } from './cases/basics.js';
+import { connections } from './cases/connections.js';
+import { expiry } from './cases/expiry.js';
+import { extension } from './cases/extension.js';
+import { inTurn } from './cases/fairness.js';
+import { names } from './cases/names.js';
+import { persistence } from './cases/persistence.js';
+import { repeats } from './cases/repeats.js';
+import { together } from './cases/shared-locks.js';
+import { waiting } from './cases/waiting.js';
+import { watching } from './cases/watching.js';
 import type { Case, Context, StoreFixture, StoreUnderTest } from './fixture.js';
 import { formerTitles } from './former.js';
-import { inTurn } from './in-turn.js';
-import { names } from './names.js';
-import { persistence } from './persistence.js';
 import { Pulse, steadily } from './pulse.js';
-import { repeats } from './repeats.js';
 import { type CaseContext, runCase } from './run-case.js';
-import { together } from './together.js';
-import { waiting } from './waiting.js';
-import { watching } from './watching.js';
 
 export type { StoreFixture, StoreUnderTest } from './fixture.js';
 

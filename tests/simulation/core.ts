@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { compileFunction } from 'node:vm';
 import { build, type Plugin } from 'esbuild';
 import type { useClock } from '../../src/base/clock.js';
-import type { QuorumStore } from '../../src/stores/quorum/quorum.js';
+import type { QuorumStore } from '../../src/stores/quorum/index.js';
 
 export type Core = typeof import('../../src/index.js') & {
   useClock: typeof useClock;
@@ -44,7 +44,7 @@ const root = fileURLToPath(new URL('../../', import.meta.url));
 const entry = `
   export * from './src/index.ts';
   export { useClock } from './src/base/clock.ts';
-  export { QuorumStore } from './src/stores/quorum/quorum.ts';
+  export { QuorumStore } from './src/stores/quorum/index.ts';
 `;
 
 /** Compiles the core once. The returned function makes a copy of it. */

@@ -1,4 +1,4 @@
-/** The queue of a simulated server: an independent implementation of the rules in src/stores/places.ts. */
+/** The queue of a simulated server: an independent implementation of the rules in src/stores/shared/queue-policy.ts. */
 import type { News } from '../../src/store.js';
 
 interface Place {

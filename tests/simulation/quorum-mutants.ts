@@ -4,7 +4,7 @@ import type { Mutant } from './core.js';
 export const quorumMutants: readonly Mutant[] = [
   {
     name: 'a minority of the members decides',
-    file: 'stores/quorum/quorum.ts',
+    file: 'stores/quorum/index.ts',
     text: 'Math.floor(stores.length / 2) + 1',
     replacement: 'Math.floor(stores.length / 2)',
   },
@@ -16,7 +16,7 @@ export const quorumMutants: readonly Mutant[] = [
   },
   {
     name: 'a single success decides an extension or a release',
-    file: 'stores/quorum/quorum.ts',
+    file: 'stores/quorum/index.ts',
     text: '  if (poll.isWon) return true;\n  if (poll.isLost)',
     replacement: '  if (poll.yes.length > 0) return true;\n  if (poll.isLost)',
   },
@@ -28,7 +28,7 @@ export const quorumMutants: readonly Mutant[] = [
   },
   {
     name: 'a majority of failures is reported as a loss',
-    file: 'stores/quorum/quorum.ts',
+    file: 'stores/quorum/index.ts',
     text: '  if (poll.isLost) return false;\n  throw poll.undecided();',
     replacement: '  return false;',
   },
@@ -52,19 +52,19 @@ export const quorumMutants: readonly Mutant[] = [
   },
   {
     name: 'a release asks only a majority',
-    file: 'stores/quorum/quorum.ts',
+    file: 'stores/quorum/index.ts',
     text: 'poll.ask(this.#members, (member) => member.release(',
     replacement: 'poll.ask(this.#members.slice(0, this.#majority), (member) => member.release(',
   },
   {
     name: 'an extension asks only a majority',
-    file: 'stores/quorum/quorum.ts',
+    file: 'stores/quorum/index.ts',
     text: 'const asked = this.#members.map(',
     replacement: 'const asked = this.#members.slice(0, this.#majority).map(',
   },
   {
     name: 'a member that lost a lease grants it again without a majority',
-    file: 'stores/quorum/quorum.ts',
+    file: 'stores/quorum/index.ts',
     text: 'if (!verdict(poll)) return false;',
     replacement:
       'if (poll.isLost) { for (const { member } of asked) void member.renew(name, token, end); return false; }',
@@ -125,13 +125,13 @@ export const quorumMutants: readonly Mutant[] = [
   },
   {
     name: 'the quorum never closes its watches',
-    file: 'stores/quorum/quorum.ts',
+    file: 'stores/quorum/index.ts',
     text: 'watch.then((opened) => opened[Symbol.asyncDispose]()).catch(() => {});',
     replacement: 'watch.catch(() => {});',
   },
   {
     name: 'a vote for a shared lease is renewed as an exclusive one',
-    file: 'stores/quorum/quorum.ts',
+    file: 'stores/quorum/index.ts',
     text: 'isShared: limit > 1 };',
     replacement: 'isShared: false };',
   },

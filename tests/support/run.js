@@ -77,7 +77,7 @@ const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 const env = { ...process.env, DLOCK_TESTS_BUILT: built };
 // Node.js 20 reads these certificates at every start, which triples the time of a start, and the tests start thousands
 // of processes. Only npm needs them, when it installs packages.
-if (!tests.some((file) => file.startsWith('tests/dist/'))) delete env.NODE_EXTRA_CA_CERTS;
+if (!tests.some((file) => file.startsWith('tests/package/'))) delete env.NODE_EXTRA_CA_CERTS;
 
 /** How many files run at the same time. Most of them wait more than they compute. */
 const atOnce = 2 * availableParallelism();

@@ -1,5 +1,5 @@
 /** The clients of the AWS SDK that a DynamoStore takes, and messages for everything else that is passed by mistake. */
-import { clientShown } from '../clients.js';
+import { clientShown } from '../shared/clients.js';
 
 /**
  * The part that the store needs of a `DynamoDB` of `@aws-sdk/client-dynamodb`, or a `DynamoDBDocument` of

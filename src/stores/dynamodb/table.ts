@@ -1,5 +1,5 @@
 /** Reads and writes the table of the locks, through the clients of the AWS SDK. */
-import { unexpected } from '../answers.js';
+import { unexpected } from '../shared/replies.js';
 import { checkDynamoClient, type DynamoClient, keepDates } from './client.js';
 
 type Attributes = Record<string, string | number>;

@@ -1,5 +1,5 @@
 /** Reads the JSON of etcd. It has 64-bit numbers as text, and leaves out fields that are 0, false or empty. */
-import { unexpected } from '../answers.js';
+import { unexpected } from '../shared/replies.js';
 
 export type Json = Readonly<Record<string, unknown>>;
 

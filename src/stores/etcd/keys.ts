@@ -1,17 +1,17 @@
 /**
  * The keys of a lock in etcd. All begin with the prefix, so that a user of etcd only needs permission for that range.
  *
- * The key of the lock itself is prefix + name. Its value is the token of the holder, or a promise. The keys of the
+ * The key of the lock itself is prefix + name. Its value is the token of the holder, or a reservation. The keys of the
  * places in its queue have a NUL behind the prefix. No name begins with one NUL; names of Dlock's own locks begin with
  * two.
  */
-import { sha256 } from '../sha256.js';
+import { sha256 } from '../shared/sha256.js';
 import { encode, type Range } from './transactions.js';
 
 /** Longer names are hashed: etcd keeps all keys in memory, and accepts no request of more than 1.5 MiB. */
 const longestName = 1_000;
-/** A promise is this mark and the id of the token. */
-const promiseMark = '>';
+/** A reservation is this mark and the id of the token. */
+const reservationMark = '>';
 
 export class LockKeys {
   /** The key of the lock. This and all other keys are in base64. */
@@ -43,13 +43,13 @@ export function idOf(token: string): string {
   return sha256(token).slice(0, 32);
 }
 
-/** The value of the lock's key while it is promised to the token with that id. */
-export function promiseTo(id: string): string {
-  return promiseMark + id;
+/** The value of the lock's key while it is reserved for the token with that id. */
+export function reservationFor(id: string): string {
+  return reservationMark + id;
 }
 
-export function isPromise(value: string): boolean {
-  return value.startsWith(promiseMark);
+export function isReservation(value: string): boolean {
+  return value.startsWith(reservationMark);
 }
 
 /** The id of the token that has a place, by the key of that. */

@@ -4,7 +4,7 @@
  */
 import { idlePause } from '../../base/clock.js';
 import { outsideCallers } from '../../base/context.js';
-import { unexpected } from '../answers.js';
+import { unexpected } from '../shared/replies.js';
 import { count, EtcdError, notFound } from './answers.js';
 import type { Gateway } from './gateway.js';
 

@@ -5,16 +5,16 @@
  */
 import { outsideCallers } from '../../base/context.js';
 import { within } from '../../base/time-limit.js';
-import { alarms } from '../places.js';
-import { type Wake, Watchers } from '../watchers.js';
+import { alarms } from '../shared/queue-policy.js';
+import { type Wake, Watchers } from '../shared/watchers.js';
 import type { Gateway } from './gateway.js';
 import { idAt, type LockKeys } from './keys.js';
-import type { LockPromises } from './lock-promises.js';
+import type { Reservations } from './reservations.js';
 import { type Change, WatchStream } from './stream.js';
 
 /**
- * When a lock has come free without a promise, each waiting process asks this many milliseconds after the one before
- * it. Shorter than the `stagger` of `places.ts`, since here the lock is certainly free.
+ * When a lock has come free without a reservation, each waiting process asks this many milliseconds after the one before
+ * it. Shorter than the `stagger` of `queue-policy.ts`, since here the lock is certainly free.
  */
 const stagger = 100;
 
@@ -28,21 +28,21 @@ interface LockWatch {
   readonly stream: WatchStream;
   /** The places of this store in the queue, by the ids of their tokens. */
   readonly places: Map<string, Place>;
-  /** The revisions at which the lock was promised to tokens of this store, by their ids. */
-  readonly promised: Map<string, number>;
+  /** The revisions at which the lock was reserved for tokens of this store, by their ids. */
+  readonly reserved: Map<string, number>;
 }
 
 export class LockWatches {
   readonly #gateway: Gateway;
-  readonly #promises: LockPromises;
+  readonly #reservations: Reservations;
   readonly #timeout: number;
   /** By the key of the lock, like `#watches`. */
   readonly #watchers = new Watchers();
   readonly #watches = new Map<string, LockWatch>();
 
-  constructor(gateway: Gateway, promises: LockPromises, timeout: number) {
+  constructor(gateway: Gateway, reservations: Reservations, timeout: number) {
     this.#gateway = gateway;
-    this.#promises = promises;
+    this.#reservations = reservations;
     this.#timeout = timeout;
   }
 
@@ -66,17 +66,17 @@ export class LockWatches {
     this.#watches.get(lock)?.places.set(id, { token, ahead });
   }
 
-  /** Forgets the place of a token, and a promise to it. */
+  /** Forgets the place of a token, and a reservation for it. */
   removePlace({ lock }: LockKeys, id: string): void {
     this.#watches.get(lock)?.places.delete(id);
-    this.#watches.get(lock)?.promised.delete(id);
+    this.#watches.get(lock)?.reserved.delete(id);
   }
 
-  /** Returns the revision at which the lock was promised to the token, if it was, and forgets it. */
-  takePromise({ lock }: LockKeys, id: string): number | undefined {
-    const promised = this.#watches.get(lock)?.promised;
-    const revision = promised?.get(id);
-    promised?.delete(id);
+  /** Returns the revision at which the lock was reserved for the token, if it was, and forgets it. */
+  takeReservation({ lock }: LockKeys, id: string): number | undefined {
+    const reserved = this.#watches.get(lock)?.reserved;
+    const revision = reserved?.get(id);
+    reserved?.delete(id);
     return revision;
   }
 
@@ -87,7 +87,7 @@ export class LockWatches {
       restored: () => this.#watchers.wake(keys.lock),
     };
     const stream = outsideCallers(() => new WatchStream(this.#gateway, watched, events));
-    const watch: LockWatch = { stream, places: new Map(), promised: new Map() };
+    const watch: LockWatch = { stream, places: new Map(), reserved: new Map() };
     this.#watches.set(keys.lock, watch);
     return watch;
   }
@@ -102,21 +102,21 @@ export class LockWatches {
     if (!place) return;
     const { token } = place;
     if (isRemoval) {
-      // The release that promised the lock to the token has removed its place.
+      // The release that reserved the lock for the token has removed its place.
       watch.places.delete(id);
-      watch.promised.set(id, pair.modRevision);
+      watch.reserved.set(id, pair.modRevision);
       this.#watchers.wake(lock, { token });
     } else if (pair.value !== '') {
-      // The release has promised the lock to a place before this one, and written here when to ask, if that is dead.
+      // The release has reserved the lock for a place before this one, and written here when to ask, if that is dead.
       const after = Number(pair.value);
       place.ahead = alarms.indexOf(after);
-      this.#promises.timeLeft({ key: lock, modRevision: pair.modRevision });
+      this.#reservations.timeLeft({ key: lock, modRevision: pair.modRevision });
       this.#watchers.wake(lock, { token, after });
     }
   }
 
   /**
-   * The lock has come free without a promise: at its release the queue was empty, or its lease has expired. The first
+   * The lock has come free without a reservation: at its release the queue was empty, or its lease has expired. The first
    * in the queue asks now, and the others follow one after another, in case those before them are dead.
    */
   #wakeInOrder(lock: string, { places }: LockWatch): void {

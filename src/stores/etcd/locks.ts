@@ -1,10 +1,10 @@
 /** Takes, extends and releases locks. Each change of a lock is one transaction. */
-import { alarms, promiseLife } from '../places.js';
+import { alarms, reservationTtl } from '../shared/queue-policy.js';
 import type { Json, Pair } from './answers.js';
 import type { Gateway } from './gateway.js';
-import { idAt, idOf, isPromise, type LockKeys, promiseTo } from './keys.js';
+import { idAt, idOf, isReservation, type LockKeys, reservationFor } from './keys.js';
 import { isExpiredLease, type Leases } from './leases.js';
-import type { LockPromises } from './lock-promises.js';
+import type { Reservations } from './reservations.js';
 import { compare, type Outcome, operation, transact } from './transactions.js';
 
 /** How often at most an operation starts over because the lock has changed meanwhile. */
@@ -19,7 +19,7 @@ export interface Claim {
 export interface Access {
   readonly gateway: Gateway;
   readonly leases: Leases;
-  readonly promises: LockPromises;
+  readonly reservations: Reservations;
 }
 
 /** The token has the lock, or `held` is the key of the lock as another token has it. */
@@ -73,8 +73,8 @@ export class Locks {
   /** Returns the last revision of a lock that the token may take, or undefined if it may not. */
   takeableAt(token: string, held: Pair | undefined): number | undefined {
     if (!held) return 0;
-    if (held.value === promiseTo(idOf(token))) return held.modRevision;
-    const hasExpired = isPromise(held.value) && this.#access.promises.timeLeft(held) === 0;
+    if (held.value === reservationFor(idOf(token))) return held.modRevision;
+    const hasExpired = isReservation(held.value) && this.#access.reservations.timeLeft(held) === 0;
     return hasExpired ? held.modRevision : undefined;
   }
 
@@ -113,8 +113,8 @@ export class Locks {
   }
 
   /**
-   * Releases the lock, and promises it to the first in the queue, if there is one. Removes the token's own place, and a
-   * promise to it, even if the token does not hold the lock.
+   * Releases the lock, and reserves it for the first in the queue, if there is one. Removes the token's own place, and a
+   * reservation for it, even if the token does not hold the lock.
    *
    * The transaction requires that the places which were read still exist. That is enough to know the first, since new
    * places are only added at the end.
@@ -127,16 +127,16 @@ export class Locks {
     const isOurs = compare.value(keys.lock, token);
     if (heir !== undefined && (await this.#releaseToHeir(keys, isOurs, heir))) return true;
     const [queue, lease] = expectsQueue
-      ? await Promise.all([this.#queue(keys), this.#access.leases.grant(promiseLife)])
+      ? await Promise.all([this.#queue(keys), this.#access.leases.grant(reservationTtl)])
       : [[], undefined];
     let outcome = await this.#releaseToFirst({ keys, token }, isOurs, queue, lease);
     if (outcome.succeeded) return true;
     for (let round = 0; round < mostRounds; round++) {
       const [, [held] = [], places = []] = outcome.results;
       const wasOurs = held?.value === token;
-      const wasPromised = held?.value === promiseTo(idOf(token));
+      const wasReserved = held?.value === reservationFor(idOf(token));
       // If the lock is free but has a queue, go on: the first place must learn that.
-      if (held ? !wasOurs && !wasPromised : places.length === 0) return false;
+      if (held ? !wasOurs && !wasReserved : places.length === 0) return false;
       const unchanged = compare.modified(keys.lock, held?.modRevision ?? 0);
       outcome = await this.#releaseToFirst({ keys, token }, unchanged, places);
       if (outcome.succeeded) return wasOurs;
@@ -144,14 +144,14 @@ export class Locks {
     throw new Error('the queue changed each time the lock was released');
   }
 
-  /** Promises the lock to a token of this process, which asks right behind. Resolves to whether the lock was held. */
+  /** Reserves the lock for a token of this process, which asks right behind. Resolves to whether the lock was held. */
   async #releaseToHeir(keys: LockKeys, isOurs: Json, heir: string): Promise<boolean> {
     const { gateway, leases } = this.#access;
     const { succeeded, results } = await transact(gateway, {
       when: [isOurs],
       does: [
         operation.remove(keys.place(heir)),
-        operation.replace(keys.lock, promiseTo(idOf(heir))),
+        operation.replace(keys.lock, reservationFor(idOf(heir))),
       ],
     });
     leases.revoke(results[0]?.[0]?.lease);
@@ -166,15 +166,15 @@ export class Locks {
   }
 
   /**
-   * Promises the lock to the first place, or deletes its key if the queue is empty. If the transaction fails, it
+   * Reserves the lock for the first place, or deletes its key if the queue is empty. If the transaction fails, it
    * removes the token's place, and reads the lock and the queue.
    *
-   * A promise has a lease of its own. If the first process is dead, that soon expires, and etcd wakes the others. The
+   * A reservation has a lease of its own. If the first process is dead, that soon expires, and etcd wakes the others. The
    * lease of a place may last for minutes.
    *
    * @param isUnchanged the condition for the key of the lock.
    * @param queue the first places, as they were last read. Empty: the transaction requires that the queue is empty.
-   * @param granted the lease for the promise, if there is one already.
+   * @param granted the lease for the reservation, if there is one already.
    */
   async #releaseToFirst(
     { keys, token }: Claim,
@@ -184,7 +184,7 @@ export class Locks {
   ): Promise<Outcome> {
     const [next, ...behind] = queue;
     const { gateway, leases } = this.#access;
-    const lease = granted ?? (next && (await leases.grant(promiseLife)));
+    const lease = granted ?? (next && (await leases.grant(reservationTtl)));
     const otherwise = [
       operation.remove(keys.place(token)),
       operation.read(keys.lock),
@@ -195,7 +195,7 @@ export class Locks {
       : [compare.isEmpty(keys.queue)];
     const does = next
       ? [
-          operation.put(keys.lock, promiseTo(idAt(next.key)), `${lease}`),
+          operation.put(keys.lock, reservationFor(idAt(next.key)), `${lease}`),
           operation.remove(next.key),
           ...behind.map(({ key }, rank) => operation.replace(key, `${alarms[rank]}`)),
         ]
@@ -204,7 +204,7 @@ export class Locks {
     try {
       outcome = await transact(gateway, { when: [isUnchanged, ...when], does, otherwise });
     } catch (error) {
-      // The lease for the promise had expired, and the transaction did nothing.
+      // The lease for the reservation had expired, and the transaction did nothing.
       if (!next || !isExpiredLease(error)) throw error;
       outcome = { ...(await transact(gateway, { does: otherwise })), succeeded: false };
     }

@@ -1,5 +1,5 @@
 /** Logs in to etcd: exchanges user and password for a token, which every request carries. */
-import { unexpected } from '../answers.js';
+import { unexpected } from '../shared/replies.js';
 import type { Json } from './answers.js';
 
 export interface Credentials {

@@ -1,7 +1,7 @@
 /** Checks the endpoints and options of an EtcdStore. No message contains a password. */
 import { checkOptions, requirements } from '../../base/arguments.js';
 import { shown } from '../../base/shown.js';
-import { type KeyedStoreOptions, readOptions } from '../options.js';
+import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
 import type { Credentials } from './login.js';
 import type { EtcdTls } from './transport.js';
 

@@ -1,7 +1,7 @@
 /** The queue of a lock. A place is a key that expires unless the waiting process asks again in time. */
 import type { Attempt } from '../../store.js';
-import { farBehind, keptFor } from '../places.js';
-import { idOf, isPromise } from './keys.js';
+import { keptFor, maxRankFactor } from '../shared/queue-policy.js';
+import { idOf, isReservation } from './keys.js';
 import type { LockWatches } from './lock-watches.js';
 import type { Access, Claim, Locks } from './locks.js';
 import { compare, operation, transact } from './transactions.js';
@@ -25,14 +25,14 @@ export class Queue {
 
   /** If the token cannot take the lock now, adds it to the end of the queue, or renews its place. */
   async join(claim: Claim, patience: number): Promise<Turn> {
-    const { gateway, leases, promises } = this.#access;
+    const { gateway, leases, reservations } = this.#access;
     const { keys, token } = claim;
     const [place, id] = [keys.place(token), idOf(token)];
     for (let round = 0; round < mostRounds; round++) {
       const reads = [
         operation.read(keys.lock),
         operation.read(place),
-        operation.first(keys.queue, farBehind + 1),
+        operation.first(keys.queue, maxRankFactor + 1),
       ];
       const { results } = await transact(gateway, { does: reads }, 'repeatable');
       const [[held] = [], [own] = [], places = []] = results;
@@ -47,7 +47,8 @@ export class Queue {
         ? (await leases.keepAlive(own.lease)) > 0
         : await this.#add(claim, kept);
       if (hasPlace) {
-        const retryAfter = held && isPromise(held.value) ? promises.timeLeft(held) : undefined;
+        const retryAfter =
+          held && isReservation(held.value) ? reservations.timeLeft(held) : undefined;
         return { granted: false, placeFor: kept, ...(ahead === 0 && { retryAfter }) };
       }
       this.#watches.removePlace(keys, id);

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { idlePause } from '../../base/clock.js';
 import { growingPauses } from '../../base/pauses.js';
-import { unexpected } from '../answers.js';
+import { unexpected } from '../shared/replies.js';
 import { errorOf, type Json, list, type Pair, pairOf, parse, revisionOf } from './answers.js';
 import type { Gateway } from './gateway.js';
 import { read } from './transport.js';

@@ -1,5 +1,5 @@
 /** Transactions of etcd: conditions and operations in one atomic step. */
-import { unexpected } from '../answers.js';
+import { unexpected } from '../shared/replies.js';
 import { type Json, list, type Pair, pairOf, revisionOf } from './answers.js';
 import type { Gateway, Repetition } from './gateway.js';
 

@@ -7,7 +7,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { QueuedLock } from '../queued-lock.js';
+import { QueuedLock } from '../shared/cas/queued-lock.js';
 import { exists, removeFiles, unlessMissing } from './missing.js';
 import { newId, type State, stateName } from './state.js';
 

@@ -3,7 +3,7 @@
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { clock } from '../../base/clock.js';
-import { sha256 } from '../sha256.js';
+import { sha256 } from '../shared/sha256.js';
 
 export interface State {
   /** Grows by one with each change, from a random start, so that no state recurs. */

@@ -7,7 +7,7 @@ import { outsideCallers } from '../../base/context.js';
 import { removeFiles } from './missing.js';
 import { isOutdated } from './record.js';
 import { isDirectoryName, parseState, type State, wallTime } from './state.js';
-import { isAuxiliary } from './states.js';
+import { isAuxiliary } from './state-directory.js';
 import { isWakeFile } from './wake-files.js';
 
 const hour = 3_600_000;

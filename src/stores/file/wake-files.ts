@@ -8,7 +8,7 @@ import { rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { clock } from '../../base/clock.js';
 import type { News } from '../../store.js';
-import type { Call } from '../queued-lock.js';
+import type { WakeUp } from '../shared/cas/queued-lock.js';
 import { removeFiles } from './missing.js';
 import { newId, wallTime } from './state.js';
 
@@ -31,7 +31,7 @@ export function isWakeFile(file: string): boolean {
 export async function wakeProcesses(
   path: string,
   wakeFiles: readonly string[],
-  calls: readonly Call[],
+  calls: readonly WakeUp[],
 ): Promise<void> {
   const woken = calls.map(async ({ mailbox = '', after }) => {
     const files = wakeFiles.filter((file) => file.startsWith(`~${mailbox}`));

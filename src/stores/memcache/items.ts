@@ -1,6 +1,7 @@
 /** Reads and writes items in Memcached, by its text protocol (protocol.txt). */
-import { unexpected } from '../answers.js';
-import { type Corkable, corkForNow } from '../cork.js';
+
+import { type Corkable, corkForNow } from '../shared/cork.js';
+import { unexpected } from '../shared/replies.js';
 
 /** The part of a memcache-client that the store needs. */
 export interface MemcacheClient {

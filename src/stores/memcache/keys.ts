@@ -1,5 +1,5 @@
 /** The keys of a lock and of its queue in Memcached. */
-import { sha256 } from '../sha256.js';
+import { sha256 } from '../shared/sha256.js';
 
 const maxKeyLength = 250;
 

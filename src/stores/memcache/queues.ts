@@ -2,7 +2,7 @@
 import type { Attempt } from '../../store.js';
 import { expired, type Items, lifetimeOf } from './items.js';
 import { lockKey, queueKey } from './keys.js';
-import { idOf, openMark, promiseTo, readSnapshot, type Snapshot } from './snapshot.js';
+import { idOf, openMark, readSnapshot, reservationFor, type Snapshot } from './snapshot.js';
 
 type Place = Pick<Extract<Attempt, { granted: false }>, 'placeFor' | 'ahead'>;
 
@@ -11,7 +11,7 @@ const queueLife = 30;
 /** How often the first in the queue rewrites it when it asks, so that it does not expire. */
 const shareOfRenewals = 1 / 20;
 /**
- * Processes that do not know the queue, such as those of an earlier version, cannot take a promised lock. So every 24th
+ * Processes that do not know the queue, such as those of an earlier version, cannot take a reserved lock. So every 24th
  * hand-over leaves the lock free. Once such a process has been seen to hold the lock, the next 8 hand-overs do.
  */
 const openInterval = 24;
@@ -89,7 +89,7 @@ export class Queues {
   }
 
   /**
-   * Promises the lock to the heir or to the first in the queue, or leaves it free. Resolves to false if the lock or the
+   * Reserves the lock for the heir or to the first in the queue, or leaves it free. Resolves to false if the lock or the
    * queue has changed since it was read.
    */
   async handOver(
@@ -103,13 +103,13 @@ export class Queues {
     const handOvers = (this.#awaited.get(name) ?? openAfterOutsider) + 1;
     const isOpen = handOvers <= openAfterOutsider || handOvers % openInterval === 0;
     this.#note(name, next ? handOvers : undefined);
-    const promised = isOpen ? undefined : next;
+    const reserved = isOpen ? undefined : next;
     // If the first one is next, the queue can stay as it is: see `readSnapshot`.
-    if (queue && (!promised || promised !== first)) {
-      const others = waiting.filter((other) => other !== promised);
-      if ((await this.#write(name, promised ?? openMark, others, queue)) === false) return false;
+    if (queue && (!reserved || reserved !== first)) {
+      const others = waiting.filter((other) => other !== reserved);
+      if ((await this.#write(name, reserved ?? openMark, others, queue)) === false) return false;
     }
-    const [value, life] = promised ? [promiseTo(promised), lifetimeOf(0)] : [token, expired];
+    const [value, life] = reserved ? [reservationFor(reserved), lifetimeOf(0)] : [token, expired];
     return this.#items.put(lockKey(this.#prefix, name), value, life, lock);
   }
 

@@ -3,10 +3,10 @@ import type { Item } from './items.js';
 
 /** The state of a lock when it was read. */
 export interface Snapshot {
-  /** Contains the token of the holder, or for a moment a promise. */
+  /** Contains the token of the holder, or for a moment a reservation. */
   readonly lock: Item | undefined;
   readonly queue: Item | undefined;
-  /** The id of the token that holds the lock, or is promised it; empty if the lock is free. */
+  /** The id of the token that holds the lock, or has reserved it; empty if the lock is free. */
   readonly holder: string;
   /** Whether the last release left the lock free for processes that do not know the queue. */
   readonly isOpen: boolean;
@@ -24,7 +24,7 @@ export function idOf(token: string): string {
   return token.slice(0, 12);
 }
 
-export function promiseTo(id: string): string {
+export function reservationFor(id: string): string {
   return `>${id}`;
 }
 

@@ -1,5 +1,5 @@
 /** The collection that a MongoStore needs, and messages for everything else that is passed by mistake. */
-import { clientShown } from '../clients.js';
+import { clientShown } from '../shared/clients.js';
 import type { Stream } from './stream.js';
 
 /** The part of a collection of the package `mongodb` (6 or 7) that the store needs. */

@@ -1,5 +1,5 @@
 /** The document of a lock in MongoDB, and the atomic updates of it. */
-import { type Call, type Holder, type Place, QueuedLock } from '../queued-lock.js';
+import { type Holder, type Place, QueuedLock, type WakeUp } from '../shared/cas/queued-lock.js';
 
 type Entry<T> = T & { readonly token: string };
 
@@ -11,12 +11,12 @@ export interface LockDocument {
   readonly ends: Date;
   /** The token that holds the lock exclusively. Then `holders` is absent. */
   readonly token?: string;
-  /** The holders of a shared lock, and promises. The times are in milliseconds since 1970. */
+  /** The holders of a shared lock, and reservations. The times are in milliseconds since 1970. */
   readonly holders?: readonly Entry<Holder>[];
   /** The places in the queue. Set, but empty, if a process may be watching the lock without a place. */
   readonly queue?: readonly Entry<Place>[];
   /** The wake-ups of the last change. The change stream delivers them. */
-  readonly calls?: readonly Call[];
+  readonly calls?: readonly WakeUp[];
 }
 
 /** Creates a missing lock, and does not change an existing one. */

@@ -4,7 +4,7 @@ import { idlePause } from '../../base/clock.js';
 import { outsideCallers } from '../../base/context.js';
 import { growingPauses } from '../../base/pauses.js';
 import { within } from '../../base/time-limit.js';
-import { type Wake, Watchers } from '../watchers.js';
+import { type Wake, Watchers } from '../shared/watchers.js';
 import type { LockDocument } from './document.js';
 
 /** The part of a change stream that the store needs. */
@@ -21,7 +21,7 @@ export interface Stream {
 /** The pauses before a new stream is opened. */
 const newPauses = () => growingPauses(1_000, 60_000);
 
-export class CallStream {
+export class WakeUpStream {
   readonly #open: (pipeline: object[]) => Stream;
   readonly #timeout: number;
   readonly #name = randomBytes(12).toString('hex');

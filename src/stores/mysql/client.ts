@@ -2,8 +2,13 @@
 import { clock } from '../../base/clock.js';
 import { within } from '../../base/time-limit.js';
 import type { Query } from '../../store.js';
-import { checkClient } from '../clients.js';
-import { type Access, deadAfter, overKeptConnections, throughFunction } from '../connections.js';
+import { checkClient } from '../shared/clients.js';
+import {
+  type Access,
+  deadAfter,
+  throughFunction,
+  unpooledExecutor,
+} from '../shared/sql/connections.js';
 import { isAnswer, isReadOnly, isRolledBack } from './errors.js';
 
 /** The part of a pool or a connection of `mysql2/promise` or `mariadb` that the store needs. */
@@ -55,7 +60,7 @@ export function accessTo(client: MysqlClient | Query, timeout: number): Access<Q
     typeof client === 'function'
       ? throughFunction(client, limit)
       : (sql, values) => client.query({ sql, ...options }, values);
-  return overKeptConnections(ask, isReadOnly, 'a pool of mysql2/promise or mariadb');
+  return unpooledExecutor(ask, isReadOnly, 'a pool of mysql2/promise or mariadb');
 }
 
 /**

@@ -5,9 +5,9 @@
  * - `ends`: when the place expires
  * - `fence`: when the token began to wait
  */
-import { unexpected } from '../answers.js';
-import { columnOf } from '../rows.js';
-import { batch } from '../sweep.js';
+import { unexpected } from '../shared/replies.js';
+import { columnOf } from '../shared/sql/rows.js';
+import { batch } from '../shared/sweep.js';
 import { type HashedRequest, now, type Statement, type Statements } from './statements.js';
 
 const half = 32;

@@ -4,12 +4,12 @@
  */
 import { clock } from '../../base/clock.js';
 import type { Attempt } from '../../store.js';
-import { columnOf } from '../rows.js';
+import { columnOf } from '../shared/sql/rows.js';
 import { isDenied } from './errors.js';
 import { join, placeOf, placesBefore, readQueue, removePlaces, viewOf } from './places.js';
 import {
   type HashedRequest,
-  promiseLife,
+  reservationTtl,
   type Statement,
   type Statements,
   smallestFence,
@@ -47,7 +47,7 @@ const newPlace: Place = {
 const firstFor = 100;
 
 /**
- * The first in the queue counts as dead if it has not taken a free lock within `promiseLife`. Then each token behind it
+ * The first in the queue counts as dead if it has not taken a free lock within `reservationTtl`. Then each token behind it
  * has this many milliseconds.
  */
 const stagger = 50;
@@ -74,7 +74,7 @@ export class Queue {
   }
 
   /**
-   * Whether a request should come here at once: the token has a place or a promise, or other tokens are probably before
+   * Whether a request should come here at once: the token has a place or a reservation, or other tokens are probably before
    * it in the queue.
    */
   shouldHandle(request: HashedRequest, patience?: number): boolean {
@@ -84,8 +84,8 @@ export class Queue {
     return isContended;
   }
 
-  /** Remembers that a release promises the lock to this token, which will ask for it next. */
-  promised(heir: HashedRequest): void {
+  /** Remembers that a release reserves the lock for this token, which will ask for it next. */
+  reserved(heir: HashedRequest): void {
     this.#places.set(placeOf(heir), { ...newPlace, firstUntil: Infinity });
   }
 
@@ -103,7 +103,7 @@ export class Queue {
     return this.#tryInTurn(request, patience, await this.#join(request, patience, known));
   }
 
-  /** Resolves to undefined if the token had a promise that has expired. */
+  /** Resolves to undefined if the token had a reservation that has expired. */
   async #tryAsFirst(
     request: HashedRequest,
     known: Place,
@@ -135,7 +135,7 @@ export class Queue {
     const { fence, freeFor, ahead, others, isAwaited, hasPlace } = view;
     const ownPlace = hasPlace ? [place] : [];
     if (fence > 0) return this.#granted(place, fence, ownPlace);
-    const turnOfOthers = ahead > 0 ? promiseLife + (ahead - 1) * stagger : 0;
+    const turnOfOthers = ahead > 0 ? reservationTtl + (ahead - 1) * stagger : 0;
     const left = turnOfOthers - freeFor;
     if (left <= 0) {
       const taken = await this.#take(request, others > 0);
@@ -158,7 +158,7 @@ export class Queue {
     return { granted: false, retryAfter, placeFor: 2 * patience, ahead };
   }
 
-  /** Forgets what this store knows of a token. Returns whether the lock was promised to it. */
+  /** Forgets what this store knows of a token. Returns whether the lock was reserved for it. */
   forget(request: HashedRequest): boolean {
     const place = placeOf(request);
     const isHeir = this.#places.get(place)?.since === unknown;
@@ -166,9 +166,9 @@ export class Queue {
     return isHeir;
   }
 
-  /** Gives up the place of a token, or a promise to it. */
+  /** Gives up the place of a token, or a reservation for it. */
   async leave(request: HashedRequest, isHeir: boolean): Promise<void> {
-    if (isHeir) await this.#server.query(this.#statements.withdrawPromise(request));
+    if (isHeir) await this.#server.query(this.#statements.cancelReservation(request));
     await this.#remove([placeOf(request)]);
   }
 

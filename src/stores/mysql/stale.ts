@@ -1,7 +1,7 @@
 /** Removes the rows of locks that nobody has used for a day. */
 import type { Query } from '../../store.js';
-import { columnOf } from '../rows.js';
-import { batch } from '../sweep.js';
+import { columnOf } from '../shared/sql/rows.js';
+import { batch } from '../shared/sweep.js';
 import type { Statements } from './statements.js';
 
 /**

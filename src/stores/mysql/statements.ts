@@ -11,7 +11,7 @@
  */
 
 import { requirements } from '../../base/arguments.js';
-import { batch } from '../sweep.js';
+import { batch } from '../shared/sweep.js';
 
 /** A statement with a value for each `?` in its text, in order. */
 export interface Statement {
@@ -62,7 +62,7 @@ const reserved = 1;
 export const held = 2;
 export const longestTtl = 10 ** 12 - 1;
 /** For how many milliseconds a released lock is reserved for the queue, or for an heir. */
-export const promiseLife = 500;
+export const reservationTtl = 500;
 
 /** The time at which the statement began, in microseconds since 1970, in any time zone of the session. */
 export const now = `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))`;
@@ -71,12 +71,12 @@ const endIn = (ms: string | number) => `(${now} DIV 1000 + 1 + ${ms}) * 1000`;
 /** `ends` is a whole number of milliseconds, plus one microsecond if other tokens may wait. */
 const isAwaited = `(ABS(ends) MOD 1000 = 1)`;
 /** Whether the lock is reserved for the queue. For an INSERT, whose value of `fence` is the present time. */
-const isReserved = `${isAwaited} AND VALUES(fence) - ABS(ends) BETWEEN 0 AND ${promiseLife * 1000 - 1}`;
+const isReserved = `${isAwaited} AND VALUES(fence) - ABS(ends) BETWEEN 0 AND ${reservationTtl * 1000 - 1}`;
 const isOpen = `ends <= ${now} AND NOT (${isReserved})`;
 const released = `-(${now} DIV 1000 * 1000 + ${isAwaited})`;
 const isOurs = `holder = UNHEX(?) AND ends > ${now}`;
-/** The `holder` while the lock is promised to a token: reversed, so that the token cannot extend or release it yet. */
-const promiseTo = 'REVERSE(UNHEX(?))';
+/** The `holder` while the lock is reserved for a token: reversed, so that the token cannot extend or release it yet. */
+const reservationFor = 'REVERSE(UNHEX(?))';
 /** The time of the last use. */
 const used = 'ABS(ends)';
 const aDayAgo = `${now} - 86400000000`;
@@ -113,7 +113,7 @@ ON DUPLICATE KEY UPDATE
   }
 
   /**
-   * Takes a lock that is free, also if it is reserved for the queue, or that is promised to the token. For the first in
+   * Takes a lock that is free, also if it is reserved for the queue, or that is reserved for the token. For the first in
    * the queue. Returns the fence, or 0 if another token holds the lock.
    *
    * @param others whether other tokens may wait.
@@ -123,7 +123,7 @@ ON DUPLICATE KEY UPDATE
   fence = LAST_INSERT_ID(GREATEST(fence + 1, ${now}, ${smallestFence})),
   holder = UNHEX(?),
   ends = ${endIn('?')}${others ? ` + ${isAwaited}` : ''}
-WHERE id = UNHEX(?) AND (ends <= ${now} OR holder = ${promiseTo})`;
+WHERE id = UNHEX(?) AND (ends <= ${now} OR holder = ${reservationFor})`;
     return { text, values: [holder, ttl, id, holder] };
   }
 
@@ -149,18 +149,18 @@ WHERE id = UNHEX(?) AND ${isOurs}`;
     return { text, values: [id, holder] };
   }
 
-  /** Frees a lock that is promised to the token. */
-  withdrawPromise({ id, holder }: HashedRequest): Statement {
+  /** Frees a lock that is reserved for the token. */
+  cancelReservation({ id, holder }: HashedRequest): Statement {
     const text = `${this.bounded}UPDATE ${this.table} SET ends = ${released}
-WHERE id = UNHEX(?) AND holder = ${promiseTo} AND ends > ${now}`;
+WHERE id = UNHEX(?) AND holder = ${reservationFor} AND ends > ${now}`;
     return { text, values: [id, holder] };
   }
 
-  /** Releases the lock, and promises it to the heir. Returns the fence, or 0 if the token did not hold the lock. */
+  /** Releases the lock, and reserves it for the heir. Returns the fence, or 0 if the token did not hold the lock. */
   releaseTo(heir: HashedRequest, { id, holder }: HashedRequest): Statement {
     const text = `${this.bounded}UPDATE ${this.table} SET
-  ends = IF(LAST_INSERT_ID(fence), ${endIn(promiseLife)} + ${isAwaited}, ends),
-  holder = ${promiseTo}
+  ends = IF(LAST_INSERT_ID(fence), ${endIn(reservationTtl)} + ${isAwaited}, ends),
+  holder = ${reservationFor}
 WHERE id = UNHEX(?) AND ${isOurs}`;
     return { text, values: [heir.holder, id, holder] };
   }

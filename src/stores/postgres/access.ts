@@ -2,9 +2,14 @@
 import { createHash } from 'node:crypto';
 import { clock } from '../../base/clock.js';
 import { reasonOf } from '../../base/errors.js';
-import { clientShown, type Library, libraryOf } from '../clients.js';
-import { type Access, deadAfter, overKeptConnections, throughFunction } from '../connections.js';
-import { oneByOne } from '../one-by-one.js';
+import { clientShown, type Library, libraryOf } from '../shared/clients.js';
+import { runExclusive } from '../shared/keyed-mutex.js';
+import {
+  type Access,
+  deadAfter,
+  throughFunction,
+  unpooledExecutor,
+} from '../shared/sql/connections.js';
 import type {
   PGliteClient,
   PgClient,
@@ -14,7 +19,7 @@ import type {
   PostgresQuery,
 } from './clients.js';
 import { isReadOnly, sqlStateOf } from './errors.js';
-import { listenerOfPGlite, listenerOfPg, listenerOfPostgresJs } from './listeners.js';
+import { listenerOfPGlite, listenerOfPg, listenerOfPostgresJs } from './listen-adapters.js';
 import type { OpenListener } from './session.js';
 
 export interface PostgresAccess extends Access<PostgresQuery> {
@@ -46,7 +51,7 @@ function accessOf(client: PostgresClient, timeout: number): PostgresAccess {
   if (accessFor) return accessFor(client as never, timeout);
   if (!library && typeof client === 'function') {
     const ask = throughFunction(client as PostgresQuery, deadAfter(timeout));
-    const access = overKeptConnections(ask, isReadOnly, pool);
+    const access = unpooledExecutor(ask, isReadOnly, pool);
     return { ...access, openListener: undefined, usesOneDatabase: false };
   }
   throw new TypeError(
@@ -58,17 +63,18 @@ const pool = 'a pool of pg';
 
 const accesses = {
   pg(client: PgClient, timeout: number): PostgresAccess {
-    const insides = client as PgClient & Partial<PgInsides>;
+    const insides = client as PgClient & Partial<PgInternals>;
     const { Client, options, connectionParameters } = insides;
     const createListener = () =>
       Client
         ? new Client(options)
-        : new (client.constructor as PgInsides['Client'])(connectionParameters);
+        : new (client.constructor as PgInternals['Client'])(connectionParameters);
     const query = queryOfPg(client, deadAfter(timeout));
     // A client of pg warns if it gets a statement while another is in flight.
-    const oneAtATime: PostgresQuery = (...statement) => oneByOne(client, () => query(...statement));
+    const oneAtATime: PostgresQuery = (...statement) =>
+      runExclusive(client, () => query(...statement));
     return {
-      ...(Client ? throughPool(query, insides) : overKeptConnections(oneAtATime, isReadOnly, pool)),
+      ...(Client ? throughPool(query, insides) : unpooledExecutor(oneAtATime, isReadOnly, pool)),
       openListener: listenerOfPg(createListener),
       usesOneDatabase: true,
       isConnected: () => insides._connected,
@@ -92,7 +98,7 @@ const accesses = {
 } satisfies Partial<Record<Library, (client: never, timeout: number) => PostgresAccess>>;
 
 /** Properties that the types of pg leave out. */
-interface PgInsides {
+interface PgInternals {
   /** Of a pool: the options for its clients, and the class of these. */
   readonly options: unknown;
   readonly Client: new (options: unknown) => PgListener;
@@ -127,7 +133,7 @@ function queryOfPg(client: PgClient, limit: number): PostgresQuery {
 }
 
 /** A pool of pg replaces each connection on which a request has failed. */
-function throughPool(ask: PostgresQuery, pool: Partial<PgInsides>): Access<PostgresQuery> {
+function throughPool(ask: PostgresQuery, pool: Partial<PgInternals>): Access<PostgresQuery> {
   const allBusy = 'all connections of the pool are busy';
   return {
     async query(text, values) {

@@ -1,9 +1,9 @@
 /** Reads the columns of an answer, in the form in which any client returns them. */
-import { unexpected, yesOrNo } from '../answers.js';
+import { parseBoolean, unexpected } from '../shared/replies.js';
 
 /** A client without a type parser for booleans returns the text of the server: `t` or `f`. */
-export function truthOf(value: unknown): boolean {
-  return yesOrNo(value === 't' || value === 'f' ? value === 't' : value);
+export function booleanColumn(value: unknown): boolean {
+  return parseBoolean(value === 't' || value === 'f' ? value === 't' : value);
 }
 
 /** Clients return the same column as a number, as text or as a BigInt, depending on their settings. */

@@ -5,7 +5,7 @@
  */
 import { clock, idlePause } from '../../base/clock.js';
 import { growingPauses } from '../../base/pauses.js';
-import { type Wake, Watchers } from '../watchers.js';
+import { type Wake, Watchers } from '../shared/watchers.js';
 import { type ListenerConfig, Session } from './session.js';
 
 /**
@@ -19,8 +19,8 @@ export class PostgresListener {
   readonly #config: ListenerConfig;
   /** By the key of the lock. */
   readonly #watchers = new Watchers();
-  /** The locks that are promised to a token of this store. */
-  readonly #promised = new Set<string>();
+  /** The locks that are reserved for a token of this store. */
+  readonly #reserved = new Set<string>();
   #session: Session | undefined;
   #pauses = pausesBeforeSuccess();
   /** Why the last connection failed. */
@@ -43,9 +43,9 @@ export class PostgresListener {
     return this.#session?.isVerified ? this.#config.channels[0] : undefined;
   }
 
-  /** Whether the lock was promised to a token of this store. Forgets the promise. */
-  takePromise(lock: string): boolean {
-    return this.#promised.delete(lock);
+  /** Whether the lock was reserved for a token of this store. Forgets the reservation. */
+  takeReservation(lock: string): boolean {
+    return this.#reserved.delete(lock);
   }
 
   async #listen(): Promise<void> {
@@ -94,18 +94,18 @@ export class PostgresListener {
   }
 
   /**
-   * @param payload after how many milliseconds to ask, and the key of the lock. 0: the lock is promised to a token of
+   * @param payload after how many milliseconds to ask, and the key of the lock. 0: the lock is reserved for a token of
    * this store; -1: the lock is free for all.
    */
   #receive(payload: string): void {
     const [ms = '', lock = ''] = payload.split(' ');
-    if (ms === '0' && this.#watchers.has(lock)) this.#promised.add(lock);
+    if (ms === '0' && this.#watchers.has(lock)) this.#reserved.add(lock);
     this.#watchers.wake(lock, Number(ms) > 0 ? { after: Number(ms) } : {});
   }
 
   /** Called when nobody watches the lock any more. If nobody watches any other lock either, closes the connection. */
   #leave(lock: string): void {
-    this.#promised.delete(lock);
+    this.#reserved.delete(lock);
     if (!this.#watchers.isEmpty) return;
     this.#session?.end();
     this.#session = undefined;

@@ -6,16 +6,22 @@
  * `queue` is an array of places, first come, first served. A place is [id, expiry, limit, mailbox]. The id is a hash of
  * the token, since a process that knows a token could release its lock.
  *
- * A release promises the lock to the first place for a second. Meanwhile `token` is `>` and the id, and `holders` is
+ * A release reserves the lock for the first place for a second. Meanwhile `token` is `>` and the id, and `holders` is
  * the place that the token had.
  *
  * While the lock is shared, `token` is `>shared`, `ends` is the latest expiry of its holders, and `holders` is an
- * object: it has [expiry, fence] for the token of each holder, and [expiry] for each promise, under `>` and the id.
+ * object: it has [expiry, fence] for the token of each holder, and [expiry] for each reservation, under `>` and the id.
  *
  * The times in `queue` and `holders` are in milliseconds since 1970, by the clock of the server.
  */
-import { alarms, farBehind, promiseLife, sentry, stagger } from '../places.js';
-import { bounded, holderOf, interest, keyOf, milliseconds, now } from './statements.js';
+import {
+  alarms,
+  backupWaiterOffset,
+  maxRankFactor,
+  reservationTtl,
+  stagger,
+} from '../shared/queue-policy.js';
+import { holderOf, interest, keyOf, milliseconds, now, setLockTimeout } from './statements.js';
 
 /** Locks the row, and reads its holders and places that have not expired. */
 const live = (table: string) => `
@@ -48,14 +54,14 @@ const without = (places: string, id: string) => `coalesce((
 const countOf = (sharers: string) => `(SELECT count(*) FROM jsonb_object_keys(${sharers}))`;
 
 /**
- * Promises the lock to the first place, if that token may hold it now. It reads `settled`, the lock as the operation
+ * Reserves the lock for the first place, if that token may hold it now. It reads `settled`, the lock as the operation
  * leaves it:
- * - `alone`: the token that holds the lock exclusively, or a promise, or an empty text; `alone_ends`: when that expires
+ * - `alone`: the token that holds the lock exclusively, or a reservation, or an empty text; `alone_ends`: when that expires
  * - `sharers` and `places`: the holders of a shared lock, and the queue
- * - `calls`: whether the lock may be promised now
+ * - `calls`: whether the lock may be reserved now
  * - `moved`: whether the first place was the second before; that process does not know yet when the holder expires
  */
-const promiseToFirst = `
+const reserveForFirst = `
 calling AS MATERIALIZED (
   SELECT settled.*, places -> 0 AS next, coalesce(calls AND alone = ''
     AND ${countOf('sharers')} < CAST(places -> 0 ->> 2 AS float8), false) AS fits
@@ -65,7 +71,7 @@ called AS MATERIALIZED (
   SELECT calling.*,
     CASE WHEN fits AND next ->> 2 = '1' THEN '>' || (next ->> 0) ELSE alone END AS single,
     CASE WHEN fits AND next ->> 2 <> '1'
-      THEN sharers || jsonb_build_object('>' || (next ->> 0), jsonb_build_array(now + ${promiseLife}))
+      THEN sharers || jsonb_build_object('>' || (next ->> 0), jsonb_build_array(now + ${reservationTtl}))
       ELSE sharers END AS several,
     is_open AND alone LIKE '>%' AND alone = holder AS stays
   FROM calling
@@ -82,7 +88,7 @@ changed AS (
     ends = CASE
       WHEN several <> '{}' THEN (
         SELECT to_timestamp(max(CAST(value ->> 0 AS float8)) / 1000) FROM jsonb_each(several))
-      WHEN fits THEN to_timestamp((now + ${promiseLife}) / 1000)
+      WHEN fits THEN to_timestamp((now + ${reservationTtl}) / 1000)
       ELSE alone_ends END,
     fence = called.fence,
     awaited = called.awaited,
@@ -94,7 +100,7 @@ changed AS (
 told AS (
   SELECT pg_notify(places -> rank ->> 3, ms || ' ' || encode(id, 'hex')) AS told
   FROM changed, LATERAL (VALUES (0, 0), (1, ${alarms[0]}),
-    (nullif(greatest(least(jsonb_array_length(places) - 1, ${sentry + 1}), 1), 1), ${alarms[1]})) AS alarms(rank, ms)
+    (nullif(greatest(least(jsonb_array_length(places) - 1, ${backupWaiterOffset + 1}), 1), 1), ${alarms[1]})) AS alarms(rank, ms)
   WHERE (fits OR moved AND rank = 0) AND places -> rank IS NOT NULL
 )`;
 
@@ -103,7 +109,7 @@ told AS (
  *
  * Parameters: key, shown name, token, its id, ttl, limit, patience or 0, mailbox, timeout.
  *
- * Returns `granted`; `fence`; `life`: in how many milliseconds to ask again (see `retryAfter` in `places.ts`); `kept`:
+ * Returns `granted`; `fence`; `life`: in how many milliseconds to ask again (see `retryAfter` in `queue-policy.ts`); `kept`:
  * for how many milliseconds the place is kept; and `ahead`: how many places are before it. Returns no row if another
  * transaction has just inserted the row of the lock; then ask again.
  */
@@ -111,7 +117,7 @@ export const acquireQueued = (table: string) => `
 WITH asked AS MATERIALIZED (
   SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS shown, CAST($3 AS text) AS mine,
     CAST($4 AS text) AS place, ${milliseconds('$5')} AS life, ${milliseconds('$6')} AS most,
-    ${milliseconds('$7')} AS patience, CAST($8 AS text) AS mailbox, ${now} AS now, ${bounded('$9')}
+    ${milliseconds('$7')} AS patience, CAST($8 AS text) AS mailbox, ${now} AS now, ${setLockTimeout('$9')}
 ),
 created AS (
   INSERT INTO ${table} (key, name, token, ends, fence, holders)
@@ -122,7 +128,7 @@ created AS (
 ),${live(table)},
 asking AS MATERIALIZED (
   SELECT live.*, holder = mine OR jsonb_exists(sharers, mine) AS owned,
-    holder = '>' || place OR jsonb_exists(sharers, '>' || place) AS promised,
+    holder = '>' || place OR jsonb_exists(sharers, '>' || place) AS reserved,
     sharers - ('>' || place) AS others,
     ${without('places', 'place')} AS behind,
     coalesce((
@@ -131,15 +137,15 @@ asking AS MATERIALIZED (
   FROM live
 ),
 decided AS MATERIALIZED (
-  SELECT asking.*, CASE WHEN promised THEN 0 ELSE rank END AS ahead,
-    -- A lock that is neither held nor promised waits for nobody: those in the queue may be dead.
-    NOT owned AND NOT closed AND (promised OR most = 1 OR rank = 0 OR others = '{}')
+  SELECT asking.*, CASE WHEN reserved THEN 0 ELSE rank END AS ahead,
+    -- A lock that is neither held nor reserved waits for nobody: those in the queue may be dead.
+    NOT owned AND NOT closed AND (reserved OR most = 1 OR rank = 0 OR others = '{}')
       AND ${countOf('others')} < most AS granted,
     greatest(fence + 1, CAST(now * 1000 AS bigint)) AS minted
   FROM asking
 ),
 placed AS MATERIALIZED (
-  SELECT decided.*, patience * least(greatest(ahead, 1), ${farBehind}) AS kept,
+  SELECT decided.*, patience * least(greatest(ahead, 1), ${maxRankFactor}) AS kept,
     NOT owned AND NOT granted AND patience > 0 AS waits
   FROM decided
 ),
@@ -156,12 +162,12 @@ settled AS MATERIALIZED (
       WHEN waits THEN others ELSE sharers END AS sharers,
     CASE WHEN granted THEN behind
       WHEN NOT waits THEN places
-      WHEN promised THEN entry || behind
+      WHEN reserved THEN entry || behind
       WHEN rank < jsonb_array_length(places) THEN jsonb_set(places, ARRAY[CAST(rank AS text)], entry -> 0)
       ELSE places || entry END AS places
   FROM placed, LATERAL (
     SELECT jsonb_build_array(jsonb_build_array(place, now + kept, most, mailbox)) AS entry) AS entries
-),${promiseToFirst},${change(table)}
+),${reserveForFirst},${change(table)}
 SELECT granted, CAST(own_fence AS text) AS fence,
   CASE WHEN waits THEN rest + ahead * ${stagger} ELSE rest END AS life,
   CASE WHEN waits THEN kept END AS kept, CASE WHEN waits THEN ahead END AS ahead,
@@ -183,7 +189,7 @@ UNION ALL SELECT true, CAST(fence AS text), NULL, NULL, NULL, 0 FROM created`;
 export const readPlace = (table: string) => `
 SELECT ahead, rest + ahead * ${stagger} AS life
 FROM (
-  SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS place, ${now} AS now, ${bounded('$3')}
+  SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS place, ${now} AS now, ${setLockTimeout('$3')}
 ) AS asked JOIN ${table} AS row ON key = id,
 LATERAL (
   SELECT ordinality - 1 AS ahead FROM jsonb_array_elements(queue) WITH ORDINALITY AS each
@@ -196,7 +202,7 @@ LATERAL (
 WHERE ${holderOf('row')} <> '' AND rest + ahead * ${stagger} > 0`;
 
 /**
- * Releases the lock, or gives up the place of the token or a promise to it. An heir is not notified, since it asks
+ * Releases the lock, or gives up the place of the token or a reservation for it. An heir is not notified, since it asks
  * right behind the release.
  *
  * Parameters: key, token, its id, the id of the heir or an empty text, channel, timeout.
@@ -206,11 +212,11 @@ WHERE ${holderOf('row')} <> '' AND rest + ahead * ${stagger} > 0`;
 export const releaseQueued = (table: string) => `
 WITH asked AS MATERIALIZED (
   SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS mine, CAST($3 AS text) AS place, CAST($4 AS text) AS heir,
-    CAST($5 AS text) AS channel, ${now} AS now, ${bounded('$6')}
+    CAST($5 AS text) AS channel, ${now} AS now, ${setLockTimeout('$6')}
 ),${live(table)},
 leaving AS MATERIALIZED (
   SELECT live.*, holder = mine OR jsonb_exists(sharers, mine) AS ours,
-    holder = '>' || place OR jsonb_exists(sharers, '>' || place) AS promised,
+    holder = '>' || place OR jsonb_exists(sharers, '>' || place) AS reserved,
     heir <> '' AND holder = mine AS inherited,
     sharers - mine - ('>' || place) AS others,
     ${without(without('places', 'place'), 'heir')} AS behind
@@ -219,13 +225,13 @@ leaving AS MATERIALIZED (
 settled AS MATERIALIZED (
   SELECT id, channel, now, holder, holders, is_open, ours, fence, awaited, NOT inherited AS calls,
     coalesce(places -> 0 ->> 0 = place, false) AS moved,
-    (ours OR promised) AND NOT inherited AND behind = '[]' AND awaited > statement_timestamp() AS is_awaited,
+    (ours OR reserved) AND NOT inherited AND behind = '[]' AND awaited > statement_timestamp() AS is_awaited,
     CASE WHEN inherited THEN '>' || heir WHEN closed THEN holder ELSE '' END AS alone,
-    CASE WHEN inherited THEN to_timestamp((now + ${promiseLife}) / 1000)
+    CASE WHEN inherited THEN to_timestamp((now + ${reservationTtl}) / 1000)
       WHEN closed THEN ends ELSE statement_timestamp() END AS alone_ends,
     others AS sharers, behind AS places
   FROM leaving
-),${promiseToFirst},${change(table)}
+),${reserveForFirst},${change(table)}
 SELECT ours, CASE WHEN is_awaited THEN pg_notify(channel, '-1 ' || encode(id, 'hex')) IS NOT NULL END AS woken,
   (SELECT count(told) FROM told) AS told
 FROM changed`;

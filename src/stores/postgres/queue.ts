@@ -1,8 +1,8 @@
 /** Requests for locks that have a queue or are shared, and what this store remembers of its places in the queues. */
 import { clock } from '../../base/clock.js';
 import type { Attempt } from '../../store.js';
-import { sha256 } from '../sha256.js';
-import { numberOf, timeOf, truthOf } from './answers.js';
+import { sha256 } from '../shared/sha256.js';
+import { booleanColumn, numberOf, timeOf } from './answers.js';
 import type { Successor } from './relay.js';
 import { nobody } from './statements.js';
 import type { Row, Table } from './table.js';
@@ -26,9 +26,9 @@ export function idOf(token: string): string {
 interface Place {
   /** When to renew the place on the server. */
   readonly renewAt: number;
-  /** Until then, the token counts as the first, and only tries to take a lock that is promised to it. */
+  /** Until then, the token counts as the first, and only tries to take a lock that is reserved for it. */
   readonly firstUntil: number;
-  /** When the lease of the holder, or a promise, expires. */
+  /** When the lease of the holder, or a reservation, expires. */
   readonly freeAt: number;
 }
 
@@ -45,7 +45,7 @@ export class Queue {
     this.#table = table;
   }
 
-  /** Whether the token has a place or a promise, as far as this store knows. */
+  /** Whether the token has a place or a reservation, as far as this store knows. */
   has(key: string, token: string): boolean {
     return this.#places.has(key + token);
   }
@@ -54,15 +54,15 @@ export class Queue {
     this.#places.delete(key + token);
   }
 
-  /** Remembers that a release promises the lock to this token, which will ask for it next. */
-  promised(key: string, heir: string): void {
+  /** Remembers that a release reserves the lock for this token, which will ask for it next. */
+  reserved(key: string, heir: string): void {
     this.#places.set(key + heir, { ...newPlace, firstUntil: Infinity });
   }
 
   /**
-   * Passes the lock from one token to another, or takes up a promise.
+   * Passes the lock from one token to another, or takes up a reservation.
    *
-   * @param from the token that holds the lock, or the promise as it is in the table.
+   * @param from the token that holds the lock, or the reservation as it is in the table.
    * @param id the id of the other token, if it may overtake the queue.
    * @returns the fence; undefined: nothing has changed.
    */
@@ -73,8 +73,8 @@ export class Queue {
     return numberOf(row.fence);
   }
 
-  /** Takes the lock if it is promised to the token. */
-  takePromised(key: string, successor: Successor): Promise<number | undefined> {
+  /** Takes the lock if it is reserved for the token. */
+  takeReserved(key: string, successor: Successor): Promise<number | undefined> {
     const id = idOf(successor.token);
     return this.pass(key, `>${id}`, successor, id);
   }
@@ -92,7 +92,7 @@ export class Queue {
     if (request.limit === 1 && asksAt < known.firstUntil) {
       // If the answer is lost, the next request must find out whether the token holds the lock.
       this.#places.set(place, { ...known, firstUntil: -Infinity });
-      const fence = await this.takePromised(key, request);
+      const fence = await this.takeReserved(key, request);
       if (fence !== undefined) return this.#granted(request, fence);
       if (!mailbox && asksAt < known.renewAt) {
         this.#places.set(place, known);
@@ -107,7 +107,7 @@ export class Queue {
     // A process that polls renews its place after `patience`, when it next asks: at most `2 * patience` later.
     const keptFor = mailbox ? patience : 3 * patience;
     const row = await this.#takeOrJoin(request, keptFor, mailbox ?? nobody);
-    if (truthOf(row?.granted)) return this.#granted(request, numberOf(row?.fence));
+    if (booleanColumn(row?.granted)) return this.#granted(request, numberOf(row?.fence));
     return this.#refused(request, row, asksAt + patience, mailbox);
   }
 

@@ -78,8 +78,8 @@ export class Relay {
 
   /** Resolves to whether the lock was held. */
   async release(key: string, handover: Handover): Promise<boolean> {
-    // This release may give up a place that the previous one promises the lock to. On another connection it might
-    // overtake that, and the lock would be promised to a token that has left.
+    // This release may give up a place for which the previous one reserves the lock. On another connection it might
+    // overtake that, and the lock would be reserved for a token that has left.
     const previous = this.#pending.get(key);
     const release = async () => {
       await previous?.settled();

@@ -4,7 +4,7 @@
  *
  * `token` is the token that holds the lock, until the time in `ends`. A release empties `token`, rather than set `ends`
  * to a time in the past: otherwise the former holder would come back when the clock is set back. If `token` begins with
- * `>`, the lock is promised or shared: see queue-statements.ts, also for the columns `holders` and `queue`.
+ * `>`, the lock is reserved or shared: see queue-statements.ts, also for the columns `holders` and `queue`.
  *
  * Any client must be able to send the parameters. So they are text with a cast, and each is used once, in order. The
  * last one is the time limit, except in `pass`.
@@ -12,11 +12,11 @@
  * Any client must be able to read the results. So the columns are booleans, numbers, and text for fences, which a
  * session may otherwise round (`extra_float_digits`).
  */
-import { alarms, promiseLife, sentry } from '../places.js';
-import { batch } from '../sweep.js';
+import { alarms, backupWaiterOffset, reservationTtl } from '../shared/queue-policy.js';
+import { batch } from '../shared/sweep.js';
 
 /** Limits how long the server waits for the lock of the row. By default it waits forever. */
-export const bounded = (parameter: string) =>
+export const setLockTimeout = (parameter: string) =>
   `set_config('lock_timeout', CAST(${parameter} AS text), true)`;
 
 /** A parameter that is a number of milliseconds. */
@@ -31,7 +31,7 @@ export const now = `CAST(extract(epoch FROM statement_timestamp()) * 1000 AS flo
 export const nobody = 'dlock_nobody';
 
 /**
- * The token that holds the lock, or the promise. A promise to a process that polls is in `holders` alone: in `token`,
+ * The token that holds the lock, or the reservation. A reservation for a process that polls is in `holders` alone: in `token`,
  * it would lock out polling processes of version 1.0.0-rc.1, which have no place in the queue.
  */
 export const holderOf = (row: string) =>
@@ -58,7 +58,7 @@ export function acquire(table: string): string {
 INSERT INTO ${table} AS held (key, name, token, ends, fence)
 SELECT ${keyOf('$1')}, CAST($2 AS text), CAST($3 AS text),
   statement_timestamp() + ${milliseconds('$4')} * interval '1 ms', ${serverTime}
-FROM ${bounded('$5')}
+FROM ${setLockTimeout('$5')}
 ON CONFLICT (key) DO UPDATE SET
   token = CASE WHEN ${isFree} THEN excluded.token ELSE held.token END,
   ends = CASE WHEN ${isFree} THEN excluded.ends ELSE held.ends END,
@@ -87,7 +87,7 @@ WITH extended AS (
             FROM jsonb_each(holders - mine) AS others(id, holder)) END
   FROM (
     SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS mine, ${milliseconds('$3')} AS life,
-      ${now} AS now, ${bounded('$4')}
+      ${now} AS now, ${setLockTimeout('$4')}
   ) AS asked
   WHERE key = id AND ends > statement_timestamp()
     AND (${isAlone} OR (token = '>shared' AND ${own} > now))
@@ -115,12 +115,12 @@ WITH released AS (
       WHEN ${isShared} AND ${rest} IS NOT NULL THEN (
         SELECT to_timestamp(max(CAST(value ->> 0 AS float8)) / 1000) FROM jsonb_each(${rest}))
       WHEN queue IS NULL THEN statement_timestamp()
-      ELSE statement_timestamp() + interval '${promiseLife} ms' END,
+      ELSE statement_timestamp() + interval '${reservationTtl} ms' END,
     holders = CASE WHEN ${isShared} THEN ${rest} ELSE queue -> 0 END,
     queue = nullif(queue - 0, '[]')
   FROM (
     SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS mine, CAST($3 AS text) AS channel, ${now} AS now,
-      ${bounded('$4')}
+      ${setLockTimeout('$4')}
   ) AS asked
   WHERE key = id AND ends > statement_timestamp() AND CASE
     WHEN ${isShared} THEN queue IS NULL AND CAST(holders -> mine ->> 0 AS float8) > now
@@ -135,16 +135,16 @@ SELECT true AS ours, (
     (CASE WHEN is_awaited AND NOT calls THEN channel END, -1),
     (CASE WHEN calls THEN queue -> 0 ->> 3 END, ${alarms[0]}),
     (CASE WHEN calls AND queue -> 1 IS NOT NULL
-      THEN queue -> least(jsonb_array_length(queue) - 1, ${sentry}) ->> 3 END, ${alarms[1]})
+      THEN queue -> least(jsonb_array_length(queue) - 1, ${backupWaiterOffset}) ->> 3 END, ${alarms[1]})
   ) AS news(mailbox, ms)
   WHERE mailbox IS NOT NULL) AS told
 FROM released`;
 }
 
 /**
- * Passes the lock from a token that holds it exclusively to another, or takes up a promise.
+ * Passes the lock from a token that holds it exclusively to another, or takes up a reservation.
  *
- * Parameters: key; the token that holds the lock, or the promise; the other token; its id if it may overtake the queue,
+ * Parameters: key; the token that holds the lock, or the reservation; the other token; its id if it may overtake the queue,
  * or else an empty text; ttl; timeout. Returns `fence`, or no row if nothing has changed: without the id, that is the
  * case if any other process waits for the lock or watches it.
  */
@@ -154,7 +154,7 @@ UPDATE ${table} SET token = heir, holders = NULL, ends = statement_timestamp() +
   fence = greatest(fence + 1, ${serverTime})
 FROM (
   SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS mine, CAST($3 AS text) AS heir, CAST($4 AS text) AS place,
-    ${milliseconds('$5')} AS life, ${bounded('$6')}
+    ${milliseconds('$5')} AS life, ${setLockTimeout('$6')}
 ) AS asked
 WHERE key = id AND (token = mine OR token = '' AND '>' || (holders ->> 0) = mine) AND ends > statement_timestamp()
   AND CASE WHEN place = '' THEN queue IS NULL AND awaited <= statement_timestamp()
@@ -185,13 +185,13 @@ RETURNING true AS ours`;
 export function watch(table: string): string {
   return `
 INSERT INTO ${table} (key, name, awaited)
-SELECT ${keyOf('$1')}, CAST($2 AS text), ${interest} FROM ${bounded('$3')}
+SELECT ${keyOf('$1')}, CAST($2 AS text), ${interest} FROM ${setLockTimeout('$3')}
 ON CONFLICT (key) DO UPDATE SET awaited = excluded.awaited`;
 }
 
 /** Sends a notification. Parameters: channel, payload, timeout. */
 export function notify(): string {
-  return `SELECT pg_notify(CAST($1 AS text), CAST($2 AS text)) AS told FROM ${bounded('$3')}`;
+  return `SELECT pg_notify(CAST($1 AS text), CAST($2 AS text)) AS told FROM ${setLockTimeout('$3')}`;
 }
 
 /**
@@ -204,7 +204,7 @@ export function sweep(table: string): string {
   return `
 WITH forgotten AS (
   DELETE FROM ${table} WHERE ctid = ANY (ARRAY(
-    SELECT stale.ctid FROM ${table} AS stale, ${bounded('$1')}
+    SELECT stale.ctid FROM ${table} AS stale, ${setLockTimeout('$1')}
     WHERE ends < statement_timestamp() - interval '1 day' AND awaited < statement_timestamp()
     LIMIT ${batch} FOR UPDATE OF stale SKIP LOCKED))
   RETURNING 1

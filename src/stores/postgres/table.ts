@@ -1,7 +1,7 @@
 /** Runs the statements on the table of the locks. */
 import { clock } from '../../base/clock.js';
 import type { Query } from '../../store.js';
-import { columnOf, rowsOf } from '../rows.js';
+import { columnOf, rowsOf } from '../shared/sql/rows.js';
 import type { PostgresQuery } from './clients.js';
 import { noSuchTable, rolledBack, sqlStateOf } from './errors.js';
 import { acquireQueued, readPlace, releaseQueued } from './queue-statements.js';

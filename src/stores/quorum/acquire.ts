@@ -52,7 +52,7 @@ export async function acquireMajority(
   let maxPauses: Iterator<number, never> | undefined;
   for (let round = 1; ; round++) {
     const isLast = clock.monotonic() >= end;
-    const answerTime = await hearMajority(poll, majority);
+    const answerTime = await awaitMajority(poll, majority);
     maxPauses ??= growingPauses(answerTime * members.length, maxTime / 2);
     const maxPause = maxPauses.next().value;
     await hearRest(poll, answerTime, isLast ? Infinity : maxPause);
@@ -71,7 +71,7 @@ export async function acquireMajority(
 }
 
 /** Waits until a majority has answered, and resolves to how long that took, in milliseconds. */
-async function hearMajority(poll: Poll<Member, Attempt>, majority: number): Promise<number> {
+async function awaitMajority(poll: Poll<Member, Attempt>, majority: number): Promise<number> {
   const start = clock.monotonic();
   await poll.until(() => poll.isWon || poll.isFailed || poll.answers.length >= majority);
   return clock.monotonic() - start + 1;

@@ -1,6 +1,6 @@
 /** Sends requests to the store of a member, and checks its answers: a quorum may contain stores of the user's own. */
 import type { Attempt, LockStore } from '../../store.js';
-import { unexpected, yesOrNo } from '../answers.js';
+import { parseBoolean, unexpected } from '../shared/replies.js';
 import { Backlog } from './backlog.js';
 
 /** Who asks for which lock. */
@@ -37,11 +37,13 @@ export class CheckedStore {
 
   async extend({ name, token, isShared }: Subject, ttl: number): Promise<boolean> {
     const limit = isShared ? Infinity : 1;
-    return yesOrNo(await this.#backlog.send(() => this.#store.extend(name, token, ttl, limit)));
+    return parseBoolean(
+      await this.#backlog.send(() => this.#store.extend(name, token, ttl, limit)),
+    );
   }
 
   async release({ name, token }: Subject): Promise<boolean> {
-    return yesOrNo(await this.#backlog.send(() => this.#store.release(name, token)));
+    return parseBoolean(await this.#backlog.send(() => this.#store.release(name, token)));
   }
 
   async watch(name: string, wake: () => void): Promise<AsyncDisposable> {

@@ -3,7 +3,7 @@ import { clock } from '../../base/clock.js';
 import { giveBack, PendingRequests } from '../../base/give-back.js';
 import { within } from '../../base/time-limit.js';
 import type { Attempt, LockStore } from '../../store.js';
-import { defaults } from '../options.js';
+import { defaults } from '../shared/options.js';
 import { CheckedStore } from './checked-store.js';
 import { type Vote, type VoteRequest, Votes } from './votes.js';
 

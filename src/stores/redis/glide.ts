@@ -6,8 +6,8 @@
 import { checkOptions } from '../../base/arguments.js';
 import { idlePause } from '../../base/clock.js';
 import { growingPauses } from '../../base/pauses.js';
-import { checkClient } from '../clients.js';
-import type { KeyedStoreOptions } from '../options.js';
+import { checkClient } from '../shared/clients.js';
+import type { KeyedStoreOptions } from '../shared/options.js';
 import type { RedisAccess } from './access.js';
 import { type GlideListener, openInbox } from './glide-inbox.js';
 import { RedisLocks } from './locks.js';

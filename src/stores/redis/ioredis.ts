@@ -3,9 +3,9 @@
  *
  * @module dlock-js/ioredis
  */
-import { checkClient } from '../clients.js';
-import { type Corkable, corkForNow } from '../cork.js';
-import type { KeyedStoreOptions } from '../options.js';
+import { checkClient } from '../shared/clients.js';
+import { type Corkable, corkForNow } from '../shared/cork.js';
+import type { KeyedStoreOptions } from '../shared/options.js';
 import type { Evaluate } from './access.js';
 import { RedisLocks } from './locks.js';
 import { onReady } from './reconnections.js';

@@ -6,15 +6,15 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Attempt, LockStore, News } from '../../store.js';
-import { unexpected } from '../answers.js';
-import { type KeyedStoreOptions, readOptions, textPrefixes } from '../options.js';
-import { checkMarkedRequest } from '../requests.js';
+import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/options.js';
+import { unexpected } from '../shared/replies.js';
+import { checkMarkedRequest } from '../shared/requests.js';
 import type { RedisAccess } from './access.js';
 import { Batcher } from './batcher.js';
 import {
   acquireScript,
+  batchReleaseScript,
   extendScript,
-  giveBackScript,
   releaseScript,
   type Script,
   tryScript,
@@ -50,7 +50,7 @@ export abstract class RedisLocks implements LockStore {
     this.#extensions = new Batcher((keys, args) => sendBatch(extendScript, keys, args), batchSize);
     this.#releases = new Batcher((keys, args) => {
       const keyLength = Buffer.byteLength(`${keys[0]}`);
-      return sendBatch(giveBackScript, keys, [...args, `${keyLength}`]);
+      return sendBatch(batchReleaseScript, keys, [...args, `${keyLength}`]);
     }, batchSize);
     const mailbox = `${prefix}\0${randomBytes(16).toString('hex')}`;
     this.#subscriber = new RedisSubscriber(access.openSubscriber, mailbox, timeout);
@@ -114,7 +114,7 @@ export abstract class RedisLocks implements LockStore {
       const answers = await this.#sender.send(extendScript, keys, args);
       return Array.isArray(answers) && answers.length === 1 ? answers[0] : answers;
     };
-    return yesOrNo(await this.#extensions.send(keys, args, sendAlone));
+    return parseBoolean(await this.#extensions.send(keys, args, sendAlone));
   }
 
   async release(name: string, token: string, heir = ''): Promise<boolean> {
@@ -128,7 +128,7 @@ export abstract class RedisLocks implements LockStore {
     // A batch skips locks for which others wait. They probably do if this process waits for the lock, too.
     const canBatch = !heir && !this.#subscriber.isListening(key);
     const reply = canBatch ? this.#releases.send([key, queue], [token], sendAlone) : sendAlone();
-    if (yesOrNo(await reply)) return true;
+    if (parseBoolean(await reply)) return true;
     // The client may have sent the request twice: the first one freed the lock, but its reply was lost.
     if (before && this.#access.connections?.().some((connection) => !before.includes(connection))) {
       throw new Error('the connection was lost meanwhile, and the lock may have been released');
@@ -164,7 +164,7 @@ function holdersKey(key: string): string {
   return `\0\0\0\0\0\0\0\0${key}`;
 }
 
-function yesOrNo(reply: unknown): boolean {
+function parseBoolean(reply: unknown): boolean {
   const number = integer(reply);
   if (number === 0 || number === 1) return number === 1;
   throw unexpected(reply);

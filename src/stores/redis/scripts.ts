@@ -14,16 +14,16 @@
  * `queue` and `places` contain the SHA-1 of a token, the token's id: with the token itself, a reader could release the
  * lock.
  *
- * A release promises the lock to the next token in the queue: for a moment, `lock` contains `>` and the id of that
+ * A release reserves the lock for the next token in the queue: for a moment, `lock` contains `>` and the id of that
  * token. The existence of the key is enough to keep all others out, so an attempt that does not wait need not look at
  * the queue.
  *
  * While a lock is shared, `lock` contains `>shared` and expires with the last of the holders. A place among the holders
- * is promised in the same way: `>` and the id of a token is an entry of `holders`.
+ * is reserved in the same way: `>` and the id of a token is an entry of `holders`.
  */
 import { createHash } from 'node:crypto';
-import { farBehind, stagger } from '../places.js';
-import { basics, calling, lifetime, queueing, settling } from './functions.js';
+import { maxRankFactor, stagger } from '../shared/queue-policy.js';
+import { basics, calling, lifetime, queueing, settling } from './lua-fragments.js';
 
 export interface Script {
   readonly text: string;
@@ -78,15 +78,15 @@ local clock = call('TIME') ${mint}`);
  *
  * Granted: returns the fence. Refused: returns three numbers, the times in milliseconds.
  *
- * 1. When to ask again, from the remaining life of the holders (see `retryAfter` in `places.ts`); 0 if unknown.
- * 2. How long the token's place in the queue is kept (see `keptFor` in `places.ts`); 0 if it has none. Far back in the
+ * 1. When to ask again, from the remaining life of the holders (see `retryAfter` in `queue-policy.ts`); 0 if unknown.
+ * 2. How long the token's place in the queue is kept (see `keptFor` in `queue-policy.ts`); 0 if it has none. Far back in the
  *    queue, a process without a mailbox gets an eighth of that time, since it polls more often.
  * 3. How many tokens are ahead of it.
  *
- * A new place is at the end of the queue. It is at the front if the token had been promised the lock, but holders with
+ * A new place is at the end of the queue. It is at the front if the lock had been reserved for the token, but holders with
  * a larger limit came in first.
  *
- * A free lock that is not promised is granted at once, even if others are in the queue: they may be dead.
+ * A free lock that is not reserved is granted at once, even if others are in the queue: they may be dead.
  *
  * `refuse` begins with a SET that never changes anything: it fails on a replica, whose data may be long out of date.
  */
@@ -105,7 +105,7 @@ local function refuse(life, isFront)
   end
   local ahead = try('ZRANK', queue, id)
   if type(ahead) ~= 'number' then return {life, 0, 0} end
-  local kept = ARGV[5] * math.min(math.max(ARGV[6] == '' and ahead / 8 or ahead, 1), ${farBehind})
+  local kept = ARGV[5] * math.min(math.max(ARGV[6] == '' and ahead / 8 or ahead, 1), ${maxRankFactor})
   local place = ms(now + kept) .. ' ' .. ARGV[3] .. ' ' .. ARGV[6]
   if type(try('HSET', places, id, place)) ~= 'number' then
     leave(id)
@@ -119,19 +119,19 @@ end
 local held = call('GET', lock)
 if held == ARGV[1] then ${minted}
 else
-  local isPromised = held == '>' .. id
+  local isReserved = held == '>' .. id
   local isShared = held == '>shared' and (limit > 1 or type(try('ZSCORE', holders, '>' .. id)) == 'string')
   local others = isShared and count() or 0
-  if held and others == 0 and not isPromised then return refuse(lifetime()) end
+  if held and others == 0 and not isReserved then return refuse(lifetime()) end
   if others == 0 or not call('ZSCORE', holders, ARGV[1]) then
     if others > 0 and call('ZREM', holders, '>' .. id) == 1 then
-      isPromised = true
+      isReserved = true
       others = others - 1
     end
-    if others >= limit or others > 0 and not isPromised and (first() or id) ~= id then
+    if others >= limit or others > 0 and not isReserved and (first() or id) ~= id then
       settle()
       local ends = call('ZRANGE', holders, 0, 0, 'WITHSCORES')[2]
-      return refuse(limit == 1 and lifetime() or ends - now, isPromised)
+      return refuse(limit == 1 and lifetime() or ends - now, isReserved)
     end
     if limit == 1 then call('SET', lock, ARGV[1], 'PX', ARGV[2]) else settle(ARGV[1], ARGV[2]) end
     leave(id)
@@ -193,7 +193,7 @@ end`;
  *
  * Returns a list with the result of `giveBack` for each lock.
  */
-export const giveBackScript = script(`${giveBack}
+export const batchReleaseScript = script(`${giveBack}
 local answers, channel = {}, #KEYS[1] - ARGV[#ARGV] + 1
 for index = 1, #ARGV - 1 do
   local lock = KEYS[2 * index - 1]
@@ -203,14 +203,14 @@ return answers`);
 
 /**
  * Releases one lock in every case. For a token that does not hold the lock, it removes the token from the queue, and
- * withdraws a promise to it.
+ * withdraws a reservation for it.
  *
  * - KEYS: lock, queue, places, holders
  * - ARGV: token, channel (the name of the lock's key), and optionally the heir
  *
  * Returns 1, or 0 if the token did not hold the lock.
  *
- * The lock is promised to the heir, if there is one. The heir is not woken, since its request follows at once.
+ * The lock is reserved for the heir, if there is one. The heir is not woken, since its request follows at once.
  * Otherwise the lock goes to the next in the queue, and only that process is woken. If there is no queue, the release
  * is published on the channel, for processes that watch the lock. A release also succeeds if the user has no right to
  * publish.
@@ -223,19 +223,19 @@ ${basics}${queueing}${settling}${calling}
 local held = call('GET', lock)
 local wasFirst = first() == id
 leave(id)
-local ours, promised = held == ARGV[1], held == '>' .. id
+local ours, reserved = held == ARGV[1], held == '>' .. id
 if held == '>shared' then
   count()
   ours = call('ZREM', holders, ARGV[1]) == 1
-  promised = call('ZREM', holders, '>' .. id) == 1
-  if ours or promised then settle() end
+  reserved = call('ZREM', holders, '>' .. id) == 1
+  if ours or reserved then settle() end
 elseif ours and heir then
   heir = redis.sha1hex(heir)
   leave(heir)
-  promise(heir, 1)
+  reserve(heir, 1)
   return 1
-elseif ours or promised then
+elseif ours or reserved then
   call('DEL', lock)
 end
-if not callNext(wasFirst) and (ours or promised) then try('PUBLISH', channel, '') end
+if not callNext(wasFirst) and (ours or reserved) then try('PUBLISH', channel, '') end
 return ours and 1 or 0`);

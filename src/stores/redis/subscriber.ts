@@ -5,7 +5,7 @@
  * its store alone. If nobody is in the queue, the release is published on the channel of the lock, to all who watch it.
  */
 import { within } from '../../base/time-limit.js';
-import { type Wake, Watchers } from '../watchers.js';
+import { type Wake, Watchers } from '../shared/watchers.js';
 
 /** A connection for subscriptions only, usually a duplicate of the store's client. It is created unconnected. */
 export interface SubscriberConnection {

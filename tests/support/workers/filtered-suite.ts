@@ -1,6 +1,6 @@
 /** A test file with a conformance suite, to be run with a filter. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MemoryStore } from '../../../src/stores/memory.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { testStore } from '../../../src/testing/index.js';
 
 testStore({

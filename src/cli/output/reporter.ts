@@ -1,0 +1,116 @@
+/** Reports one run to the user: what the library does, from its events, and what the command does. */
+import { reasonOf } from '../../base/errors.js';
+import { lockNamed } from '../../base/names.js';
+import { type LeaseEvent, StoreError, subscribe } from '../../index.js';
+import type { Settings } from '../arguments.js';
+import { durationOf } from './duration.js';
+import { withRemedy } from './hints.js';
+import type { Level, Messages } from './messages.js';
+
+export class Reporter {
+  readonly #settings: Settings;
+  readonly #messages: Messages;
+  /** Updates the progress line while dlock waits for a lock. */
+  #progress: NodeJS.Timeout | undefined;
+  /** The name of the lock that dlock waits for. */
+  #awaited: string | undefined;
+  #isStoreAway = false;
+  #hasEnded = false;
+  /** The failures of the store that were reported since its last success. */
+  readonly #reported = new Set<string>();
+  #trouble: string | undefined;
+
+  constructor(settings: Settings, messages: Messages) {
+    this.#settings = settings;
+    this.#messages = messages;
+    const detail = ({ name, period }: LeaseEvent, text: string) =>
+      messages.write('detail', `${lockNamed(name, period)}: ${text}`);
+    subscribe('refused', ({ name, period }) => {
+      this.#isStoreAway = false;
+      if (period === undefined) this.#waitStarted(name);
+    });
+    subscribe('granted', (event) => {
+      const { period, fence, ttl } = event;
+      if (period === undefined) this.waitEnded();
+      this.#isStoreAway = false;
+      this.#trouble = undefined;
+      this.#reported.clear();
+      const withFence = fence === undefined ? '' : `, with fence ${fence}`;
+      detail(event, `granted for ${durationOf(ttl)}${withFence}`);
+    });
+    subscribe('renewed', (event) => {
+      this.#trouble = undefined;
+      this.#reported.clear();
+      detail(event, `renewed for ${durationOf(event.ttl)}`);
+    });
+    subscribe('released', (event) => {
+      const { after, latency } = event;
+      if (latency === undefined) return;
+      detail(event, after > 0 ? `left to expire in ${durationOf(after)}` : 'released');
+    });
+    subscribe('store-error', ({ error }) => {
+      this.#trouble = reasonOf(error.cause ?? error);
+      if (settings.verbosity === 'verbose') this.storeFailed(error);
+    });
+  }
+
+  /** Why the store failed last; undefined once it has granted or renewed a lease since. */
+  get trouble(): string | undefined {
+    return this.#trouble;
+  }
+
+  /** Writes a message about the lock `name`. */
+  tell(level: Level, text: string, name = this.#settings.name): void {
+    this.#messages.write(level, `${lockNamed(name)}: ${text}`);
+  }
+
+  /** Writes an error message that already names the lock. */
+  write(text: string): void {
+    this.#messages.write('error', text);
+  }
+
+  /** Reports a failure of the store, but not again while retries fail for the same reason. */
+  storeFailed({ message }: Error): void {
+    if (this.#reported.has(message)) return;
+    this.#reported.add(message);
+    this.write(withRemedy(message));
+  }
+
+  /** Reports that dlock waits for the store, once for each outage. */
+  storeAway(error: unknown): void {
+    this.waitEnded();
+    const { cause } = error as StoreError;
+    const reason = withRemedy(reasonOf(error instanceof StoreError ? (cause ?? error) : error));
+    if (!this.#isStoreAway) this.tell('info', `waiting for the store, which is not up (${reason})`);
+    this.#isStoreAway = true;
+  }
+
+  /** Erases the progress line. */
+  waitEnded(): void {
+    clearInterval(this.#progress);
+    this.#awaited = undefined;
+    this.#messages.progress();
+  }
+
+  /** Ends all progress: an answer of the store that arrives after the run must not show a new wait. */
+  end(): void {
+    this.#hasEnded = true;
+    this.waitEnded();
+  }
+
+  #waitStarted(name: string): void {
+    const { wait } = this.#settings;
+    if (this.#hasEnded || this.#awaited === name || wait === 0) return;
+    this.waitEnded();
+    this.#awaited = name;
+    const limit = wait === Infinity ? '' : ` of ${durationOf(wait)}`;
+    this.tell('detail', 'another process holds it; waiting', name);
+    const start = performance.now();
+    const show = () => {
+      const seconds = Math.round((performance.now() - start) / 1_000);
+      this.#messages.progress(`waiting for the holder of ${lockNamed(name)}: ${seconds} s${limit}`);
+    };
+    show();
+    this.#progress = setInterval(show, 1_000);
+  }
+}

@@ -1,0 +1,104 @@
+/** The command that runs under the lease: how it is started, signalled and stopped. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import type { Settings } from '../arguments.js';
+import { type ExitStatus, exitCodes } from '../exit-status.js';
+import { markVariable, ProcessTree } from './tree.js';
+
+/** The command could not be started. */
+export class StartError extends Error {
+  readonly exitCode: number;
+
+  constructor(command: string, { code, message }: NodeJS.ErrnoException) {
+    const isMissing = code === 'ENOENT';
+    // The system reports a missing interpreter as if the script itself were missing.
+    const needsInterpreter = isMissing && command.includes('/') && existsSync(command);
+    const problem = needsInterpreter
+      ? 'its interpreter was not found: check the first line of a script, which may end with a carriage return, or the loader of a program'
+      : 'command not found';
+    super(`${command}: ${isMissing ? problem : `cannot be executed (${code ?? message})`}`);
+    this.exitCode = isMissing ? exitCodes.notFound : exitCodes.notExecutable;
+  }
+}
+
+/** What may still run after the command was stopped. */
+export interface SurvivingProcesses {
+  /** The ids of processes that dlock has no permission to signal. */
+  readonly notPermitted: number[];
+  /** False if the system does not list its processes, so dlock could not find those that the command started. */
+  readonly isListed: boolean;
+}
+
+export class Command {
+  readonly pid: number | undefined;
+  /** Resolves when the command has ended; rejects with a StartError. */
+  readonly ended: Promise<ExitStatus>;
+  readonly #process: ChildProcess;
+  readonly #tree: ProcessTree | undefined;
+
+  /**
+   * Starts the command without a shell and without pipes: it inherits dlock's stdin, stdout and stderr. It also
+   * stays in dlock's process group, so it is in the foreground of a terminal if dlock is.
+   */
+  constructor(settings: Settings, fence: number | undefined) {
+    const { name, command, commandArguments, ttl, maxHold } = settings;
+    const mark = randomUUID();
+    const env: NodeJS.ProcessEnv = { ...process.env, DLOCK_NAME: name, DLOCK_TTL: `${ttl}` };
+    env[markVariable] = [env[markVariable] || [], mark].flat().join(' ');
+    // If dlock itself runs under another dlock, these are about the other lock.
+    delete env.DLOCK_FENCE;
+    delete env.DLOCK_MAX_HOLD;
+    if (maxHold < Infinity) env.DLOCK_MAX_HOLD = `${maxHold}`;
+    if (fence !== undefined) env.DLOCK_FENCE = `${fence}`;
+    this.#process = start(command, commandArguments, env);
+    const { pid } = this.#process;
+    this.pid = pid;
+    if (pid !== undefined) {
+      this.#tree = new ProcessTree({ pid, isRunning: () => this.#isRunning() }, mark);
+    }
+    this.ended = endOf(this.#process, command);
+  }
+
+  /** Sends a signal to the command, but not to the processes that it started. */
+  signal(signal: NodeJS.Signals): void {
+    if (this.pid === undefined || !this.#isRunning()) return;
+    try {
+      process.kill(this.pid, signal);
+    } catch {
+      // The command has just ended, or now runs as another user, whom dlock may not signal.
+    }
+  }
+
+  /** Stops the command and all that it started: sends SIGTERM, and SIGKILL after `grace` milliseconds. */
+  async stop(grace: number): Promise<SurvivingProcesses> {
+    await this.#tree?.stop(grace);
+    const { notPermitted, isListed = true } = this.#tree ?? {};
+    return { notPermitted: [...(notPermitted ?? [])], isListed };
+  }
+
+  #isRunning(): boolean {
+    return this.#process.exitCode === null && this.#process.signalCode === null;
+  }
+}
+
+function start(command: string, args: string[], env: NodeJS.ProcessEnv): ChildProcess {
+  try {
+    return spawn(command, args, { stdio: 'inherit', env });
+  } catch (error) {
+    throw new StartError(command, error as NodeJS.ErrnoException);
+  }
+}
+
+/**
+ * Waits for `exit`, not `close`: background processes of the command may keep stdout open. If a real-time signal
+ * ended the command, Node.js reports exit code 0.
+ */
+function endOf(started: ChildProcess, command: string): Promise<ExitStatus> {
+  return new Promise((resolve, reject) => {
+    started.once('error', (error) => reject(new StartError(command, error)));
+    started.once('exit', (code, signal) => {
+      resolve(signal ?? code ?? exitCodes.internalError);
+    });
+  });
+}

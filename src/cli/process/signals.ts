@@ -1,0 +1,70 @@
+/**
+ * The signals that dlock receives. Until the command has started, the first signal ends dlock. Then signals are
+ * passed on to the command.
+ */
+import { EventEmitter } from 'node:events';
+import { onAbort } from '../../base/abort.js';
+
+/**
+ * The signals that would end dlock by default, and leave the command running without supervision. The list leaves out
+ *
+ * - signals that Node.js cannot catch: SIGKILL and the real-time signals;
+ * - signals that report a fault of dlock itself, such as SIGSEGV;
+ * - signals that dlock's own writes can cause, and that Node.js ignores: SIGPIPE and SIGXFSZ.
+ */
+const fatal: NodeJS.Signals[] = [
+  'SIGTERM',
+  'SIGINT',
+  'SIGHUP',
+  'SIGQUIT',
+  'SIGUSR1',
+  'SIGUSR2',
+  'SIGALRM',
+  'SIGVTALRM',
+  'SIGABRT',
+  'SIGXCPU',
+  'SIGIO',
+  'SIGPWR',
+  'SIGSTKFLT',
+];
+
+/** The profiler of Node.js sends SIGPROF to its own process a thousand times a second. */
+const isProfiled = /--(cpu-)?prof\b/.test(
+  [...process.execArgv, process.env.NODE_OPTIONS].join(' '),
+);
+
+/** A signal came before the command was started. */
+export class Interrupted extends Error {
+  constructor(readonly signal: NodeJS.Signals) {
+    super(`interrupted by ${signal}`);
+  }
+}
+
+/** Emits each signal that dlock receives. A signal without a listener aborts `interruption`. */
+export class Signals extends EventEmitter<{ signal: [NodeJS.Signals] }> {
+  readonly #interruption = new AbortController();
+
+  constructor() {
+    super();
+    const handled = isProfiled ? fatal : [...fatal, 'SIGPROF' as const];
+    for (const signal of handled) process.on(signal, () => this.#receive(signal));
+  }
+
+  /** Its reason is {@link Interrupted}. */
+  get interruption(): AbortSignal {
+    return this.#interruption.signal;
+  }
+
+  /** Settles as `work` does, but rejects at once if a signal interrupts dlock. */
+  unlessInterrupted<T>(work: Promise<T>): Promise<T> {
+    const signal = this.interruption;
+    return new Promise((resolve, reject) => {
+      const stopListening = onAbort(signal, () => reject(signal.reason));
+      work.finally(stopListening).then(resolve, reject);
+    });
+  }
+
+  #receive(signal: NodeJS.Signals): void {
+    if (!this.emit('signal', signal)) this.#interruption.abort(new Interrupted(signal));
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * The command and all processes that it started. They share dlock's process group, which may also contain the
+ * script or pipeline that started dlock, so the whole group cannot be signalled. Instead they are found in two
+ * ways: as descendants of the command, and by a mark in their environment. The mark also finds processes whose
+ * parent has ended, which are no longer descendants.
+ */
+import { type Moment, now, pause } from '../../base/clock.js';
+import { growingPauses } from '../../base/pauses.js';
+import { listProcesses, type Process, parentsFirst, readProcessEnv, startOf } from './list.js';
+
+/** The variable that holds the marks: one for each dlock around a process, the outermost first. */
+export const markVariable = 'DLOCK_RUN';
+
+/** The process of the command itself. */
+export interface Root {
+  readonly pid: number;
+  /** While this returns true, the system cannot have given the pid to another process. */
+  isRunning(): boolean;
+}
+
+/** How long the system may take to remove killed processes from its list, in milliseconds. */
+const reapTime = 1_000;
+
+export class ProcessTree {
+  readonly #mark: string;
+  /** The start times of all processes found so far, by pid. */
+  readonly #known = new Map<number, string>();
+  readonly #root: Root;
+  readonly #listAll: typeof listProcesses;
+  /** The ids of processes that dlock has no permission to signal. */
+  readonly notPermitted = new Set<number>();
+  /** False once the system did not list its processes. Some may then have got no signal. */
+  isListed = true;
+
+  /** @param mark the last word of {@link markVariable} in the environment of the command. */
+  constructor(root: Root, mark: string, listAll = listProcesses) {
+    this.#root = root;
+    this.#mark = mark;
+    this.#listAll = listAll;
+  }
+
+  /** Sends SIGTERM to all processes, and SIGKILL to those that still run after `grace` milliseconds. */
+  async stop(grace: number): Promise<void> {
+    const end = now() + grace;
+    this.#signalAll(['SIGTERM', 'SIGCONT'], end);
+    if (await this.#haveEnded(end)) return;
+    // On a busy machine, listing all processes can take longer than the lease lasts. So kill the known ones first.
+    for (const [pid, started] of this.#known) {
+      if (startOf(pid) === started) this.#signal(pid, 'SIGKILL');
+    }
+    this.#signalAll(['SIGKILL']);
+    await this.#haveEnded(now() + reapTime, () => this.#signalAll(['SIGKILL']));
+  }
+
+  /**
+   * Lists the processes repeatedly, since those without a signal yet may start new ones. Stops at `end`: on a busy
+   * machine, each list takes long, and processes that ignore SIGTERM can go on starting others.
+   */
+  #signalAll(signals: readonly NodeJS.Signals[], end = Infinity): void {
+    const signalled = new Set<number>();
+    for (let round = 0; round === 0 || (round < 20 && now() < end); round++) {
+      const others = this.#list().filter(({ pid }) => !signalled.has(pid));
+      if (others.length === 0) return;
+      for (const { pid } of others) {
+        signalled.add(pid);
+        for (const signal of signals) this.#signal(pid, signal);
+      }
+    }
+  }
+
+  #signal(pid: number, signal: NodeJS.Signals): void {
+    try {
+      process.kill(pid, signal);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') this.notPermitted.add(pid);
+    }
+  }
+
+  /** Polls until all processes have ended, or until `end`. Calls `retry` before each pause. */
+  async #haveEnded(end: Moment, retry = () => {}): Promise<boolean> {
+    const pauses = growingPauses(5, 100);
+    for (let start = now(); start < end; start = now()) {
+      if (this.#list().length === 0) return true;
+      // If listing takes long, because the machine is busy or has many processes, poll less often.
+      const ms = Math.max(pauses.next().value, 4 * (now() - start));
+      retry();
+      await pause(Math.min(ms, end - now()));
+    }
+    return false;
+  }
+
+  /** All processes of the machine, as far as the system lists them, and always the command itself. */
+  #listMachine(): Process[] {
+    const listed = this.#listAll();
+    if (!listed) this.isListed = false;
+    const all = listed ?? [];
+    const { pid } = this.#root;
+    if (!this.#root.isRunning() || all.some((each) => each.pid === pid)) return all;
+    return [{ pid, parent: process.pid, started: '' }, ...all];
+  }
+
+  /**
+   * The running processes of this tree, parents first. If a child were signalled first, its shell could still see
+   * it end, and print a message or start the next command.
+   */
+  #list(): Process[] {
+    const all = this.#listMachine();
+    const root = this.#root.isRunning() ? this.#root.pid : undefined;
+    const isKnown = ({ pid, started }: Process) => pid === root || this.#known.get(pid) === started;
+    const isMarked = ({ pid }: Process) => readProcessEnv(pid, markVariable).includes(this.#mark);
+    const tree = new Set(all.filter((each) => isKnown(each) || isMarked(each)));
+    const pids = new Set([...tree].map(({ pid }) => pid));
+    // Add children until there are no more.
+    for (let size = -1; size !== tree.size; ) {
+      size = tree.size;
+      for (const each of all) {
+        if (pids.has(each.parent)) tree.add(each);
+        if (tree.has(each)) pids.add(each.pid);
+      }
+    }
+    for (const { pid, started } of tree) this.#known.set(pid, started);
+    return parentsFirst([...tree]);
+  }
+}

@@ -1,0 +1,38 @@
+/** etcd: one node, or several nodes of a cluster. */
+
+import type { Backend } from '../backend.js';
+import { UsageError } from '../errors.js';
+import { hostAndPort } from '../hosts.js';
+import { tlsFiles } from '../tls.js';
+import type { Scheme } from '../url.js';
+
+const plain: Scheme = {
+  names: ['etcd'],
+  form: 'etcd://[user:password@]host[:port][,host[:port]...]',
+  port: 2_379,
+  isList: true,
+};
+
+const files = ['cacert', 'cert', 'key'] as const;
+
+const secure: Scheme = {
+  ...plain,
+  names: ['etcds'],
+  form: 'etcds://[user:password@]host[:port][,host[:port]...][?cacert=FILE&cert=FILE&key=FILE]',
+  honoured: files.join(' '),
+};
+
+export const etcd: Backend = {
+  schemes: [plain, secure],
+  async load({ scheme, hosts, credentials, parameters }, options) {
+    const { username: user, password } = credentials;
+    if ((user === undefined) !== (password === undefined)) {
+      throw new UsageError('the URL of etcd names a user and a password, or neither');
+    }
+    const tls = tlsFiles(parameters, files);
+    const protocol = scheme === 'etcds' ? 'https' : 'http';
+    const endpoints = hosts.map((host) => `${protocol}://${hostAndPort(host)}`);
+    const { EtcdStore } = await import('../../stores/etcd/index.js');
+    return new EtcdStore(endpoints, { ...options, user, password, tls: tls() });
+  },
+};

@@ -1,0 +1,40 @@
+/** A store in a directory of this machine, for `file:` URLs and for runs without a store. */
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import type { Place } from '../backend.js';
+import { UsageError } from '../errors.js';
+import { identityOfFile } from '../hosts.js';
+import { decoded } from '../url.js';
+
+export function placeInDirectory(path: string): Place {
+  return {
+    name: pathToFileURL(path).href,
+    skipped: [],
+    identities: () => [identityOfFile(path)],
+    async load({ prefix }) {
+      if (prefix !== undefined) {
+        throw new UsageError(
+          '--prefix is for servers; to keep locks apart, name another directory',
+        );
+      }
+      const { FileStore } = await import('../../stores/file/index.js');
+      return new FileStore(path);
+    },
+  };
+}
+
+/** Returns the path of a `file:` URL. @throws UsageError. */
+export function readDirectory(url: string): string {
+  const isAbsolute = /^file:\/(?!\/[^/]|\/?$)/i.test(url) || /^file:\/\/(localhost)?\/./i.test(url);
+  if (!isAbsolute || !URL.canParse(url) || /[?#]/.test(url)) {
+    throw new UsageError(
+      'the URL of a directory has its absolute path, percent-encoded, as in file:///var/lib/dlock',
+    );
+  }
+  const parsed = new URL(url);
+  decoded(parsed.pathname);
+  try {
+    return fileURLToPath(parsed);
+  } catch (error) {
+    throw new UsageError(`the URL of the store is invalid: ${(error as Error).message}`);
+  }
+}

@@ -1,0 +1,38 @@
+/** Memcached. */
+
+import type { Backend } from '../backend.js';
+import { connectTimeout, loadClient } from '../client.js';
+import { UsageError } from '../errors.js';
+import type { Scheme } from '../url.js';
+
+const scheme: Scheme = { names: ['memcache'], form: 'memcache://host[:port]', port: 11_211 };
+
+export const memcached: Backend = {
+  schemes: [scheme],
+  async load({ hosts: [address], credentials }, options) {
+    if (!address || credentials.username || credentials.password) {
+      throw new UsageError(`dlock cannot log in to Memcached: its URL is ${scheme.form}`);
+    }
+    const { MemcacheStore } = await import('../../stores/memcache/index.js');
+    const { MemcacheClient } = await loadClient('memcache-client', () => import('memcache-client'));
+    const server = new Address(address.host, address.port) as unknown as string;
+    return new MemcacheStore(new MemcacheClient({ server: { server }, connectTimeout }), options);
+  },
+};
+
+/**
+ * Looks like the string `host:port` to the client. The client splits it at every colon, which would break an IPv6
+ * address, so `split` returns the right parts.
+ */
+class Address extends String {
+  readonly #parts: string[];
+
+  constructor(host: string, port: number) {
+    super(`${host}:${port}`);
+    this.#parts = [host, `${port}`];
+  }
+
+  override split(): string[] {
+    return this.#parts;
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * Locks in Memcached, through memcache-client.
+ *
+ * @module dlock-js/memcache
+ */
+import { warn } from '../../base/events.js';
+import type { Attempt, LockStore } from '../../store.js';
+import { checkClient } from '../shared/clients.js';
+import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
+import { checkMarkedRequest } from '../shared/requests.js';
+import { checkServers, type Item, Items, lifetimeOf, type MemcacheClient } from './items.js';
+import { lockKey, prefixes } from './keys.js';
+import { Queues } from './queues.js';
+import { idOf, reservationFor } from './snapshot.js';
+
+export type { MemcacheClient };
+
+/** `prefix` must be printable ASCII without spaces, at most 186 characters. */
+export interface MemcacheStoreOptions extends KeyedStoreOptions {}
+
+/** The server takes a longer expiry time, in seconds, for a date (protocol.txt, "Expiration times"). */
+const maxSeconds = 30 * 24 * 3_600;
+/** How often an operation starts again because other processes have changed the lock in the meantime. */
+const maxRounds = 10;
+/** When to ask again for a lock that is free, but left to another process, in milliseconds. */
+const retryIfFree = 5;
+
+/**
+ * Locks shared by all processes that use the same Memcached server. The key of a lock is prefix + name, and its value
+ * is the token of the holder. There is no fence: it would not survive a restart or an eviction.
+ *
+ * A second item is the queue, with the ids of the waiting tokens in the order in which they came. A release reserves
+ * the lock for the next one: the lock then contains `>` and that id. The reservation expires after about two seconds. After
+ * that, the first token that asks takes the lock, and the tokens before it in the queue lose their turn. If the server
+ * drops the queue, the order is lost, but a lock still has one holder at most.
+ *
+ * The client still belongs to the caller. It must use one server only. A client that distributes keys over several
+ * servers at random cannot exclude other processes.
+ */
+export class MemcacheStore implements LockStore {
+  readonly ttl: number;
+  readonly timeout: number;
+  readonly maxTtl = (maxSeconds - 2) * 1_000;
+  readonly #client: MemcacheClient;
+  readonly #items: Items;
+  readonly #prefix: string;
+  readonly #queues: Queues;
+
+  /**
+   * @throws TypeError or RangeError for another client, for one with several servers, or for invalid
+   * options.
+   */
+  constructor(client: MemcacheClient, options?: MemcacheStoreOptions) {
+    checkClient('memcache-client', client);
+    if (!checkServers(client)) {
+      warn(
+        'MemcacheStore cannot see how many servers its client uses: with several, two processes may hold the same lock',
+        'DLOCK_SERVERS_UNKNOWN',
+      );
+    }
+    const limits = { maxTtl: this.maxTtl, prefix: prefixes };
+    const { prefix, ttl, timeout } = readOptions('MemcacheStore', options, limits);
+    this.ttl = ttl;
+    this.timeout = timeout;
+    this.#prefix = prefix;
+    this.#client = client;
+    this.#items = new Items(client);
+    this.#queues = new Queues(this.#items, prefix);
+  }
+
+  async acquire(name: string, token: string, ttl: number, patience = 0): Promise<Attempt> {
+    checkMarkedRequest('acquire', token, ttl);
+    checkServers(this.#client);
+    const key = lockKey(this.#prefix, name);
+    const take = (seen?: Item) => this.#items.put(key, token, lifetimeOf(ttl), seen);
+    const id = idOf(token);
+    // If others wait, a free lock is usually reserved or left to another process. So a waiting process first looks.
+    const isAwaited = patience > 0 && this.#queues.isAwaited(name);
+    if (!isAwaited && (await take())) return { granted: true };
+    let refusal: Attempt | undefined;
+    for (let round = 0; round < maxRounds; round++) {
+      const seen = await this.#queues.read(name);
+      const { lock } = seen;
+      if (lock?.value === token) return { granted: true };
+      const mayTake = lock
+        ? lock.value === reservationFor(id)
+        : !isAwaited || this.#queues.mayTake(id, seen);
+      if (mayTake) {
+        if (await take(lock)) return { granted: true };
+        continue;
+      }
+      const retryAfter = lock ? undefined : retryIfFree;
+      refusal = { granted: false, holder: seen.holder.slice(0, 8), retryAfter };
+      if (patience === 0) return refusal;
+      const place = await this.#queues.join(name, id, seen);
+      if (place) return { ...refusal, ...place };
+    }
+    return refusal ?? unsettled();
+  }
+
+  async extend(name: string, token: string, ttl: number): Promise<boolean> {
+    checkMarkedRequest('extend', token, ttl);
+    const key = lockKey(this.#prefix, name);
+    for (let round = 0; round < maxRounds; round++) {
+      const { [key]: lock } = await this.#items.get(key);
+      if (lock?.value !== token) return false;
+      if (await this.#items.put(key, token, lifetimeOf(ttl), lock)) return true;
+    }
+    return unsettled();
+  }
+
+  async release(name: string, token: string, heir = ''): Promise<boolean> {
+    checkMarkedRequest('release', token, 0);
+    const id = idOf(token);
+    for (let round = 0; round < maxRounds; round++) {
+      const seen = await this.#queues.read(name);
+      const isOurs = seen.lock?.value === token;
+      const isDone =
+        isOurs || seen.lock?.value === reservationFor(id)
+          ? await this.#queues.handOver(name, token, seen, heir)
+          : await this.#queues.leave(name, id, seen);
+      if (isDone) return isOurs;
+    }
+    return unsettled();
+  }
+}
+
+function unsettled(): never {
+  throw new Error('Memcached reported a change at every compare-and-swap');
+}

@@ -1,0 +1,159 @@
+/**
+ * Locks in MySQL and MariaDB, through mysql2, mariadb, or a query builder.
+ *
+ * @module dlock-js/mysql
+ */
+import type { Operation } from '../../base/errors.js';
+import type { Attempt, LockStore, Query } from '../../store.js';
+import { readOptions, type StoreOptions } from '../shared/options.js';
+import { checkRequest } from '../shared/requests.js';
+import { sha256 } from '../shared/sha256.js';
+import type { Access } from '../shared/sql/connections.js';
+import { columnOf } from '../shared/sql/rows.js';
+import { Sweep } from '../shared/sweep.js';
+import { accessTo, insertIdOf, type MysqlClient } from './client.js';
+import { explained, repeatIfRolledBack } from './errors.js';
+import { Queue } from './queue.js';
+import { removeStale } from './stale.js';
+import {
+  defaultTable,
+  type HashedRequest,
+  held,
+  longestTtl,
+  type Statement,
+  Statements,
+  schema,
+  smallestFence,
+} from './statements.js';
+
+export type { MysqlClient };
+export { schema };
+
+/** The options of a {@link MysqlStore}. */
+export interface MysqlStoreOptions extends StoreOptions {
+  /** The table of the locks: `table` or `database.table`. Default: `dlock_locks`. */
+  table?: string | undefined;
+}
+
+/**
+ * Locks shared by everything that uses the same table on the same server. Create the table in a migration, with the
+ * statement that `schema()` returns. Waiting processes get the lock in the order in which they came. They poll, more
+ * often the closer they are to their turn.
+ *
+ * The store never closes the client. Each statement must be a transaction of its own: pass a pool, or a connection that
+ * is never in the middle of a transaction.
+ *
+ * ```ts
+ * const store = new MysqlStore(createPool('mysql://root@127.0.0.1:3306/app'));
+ * ```
+ */
+export class MysqlStore implements LockStore {
+  readonly ttl: number;
+  readonly timeout: number;
+  readonly maxTtl = longestTtl;
+  readonly #access: Access<Query>;
+  readonly #table: string;
+  readonly #statements: Statements;
+  readonly #queue: Queue;
+  readonly #sweep: Sweep;
+
+  /**
+   * @param client a pool or a connection of `mysql2/promise` or `mariadb`; or a function that sends a statement, with
+   * `?` for each value, through any other client, and resolves to the result of that.
+   * @throws TypeError or RangeError for an unsupported client or invalid options.
+   */
+  constructor(client: MysqlClient | Query, options?: MysqlStoreOptions) {
+    const limits = { maxTtl: this.maxTtl, others: ['table'] };
+    const { ttl, timeout } = readOptions('MysqlStore', options, limits);
+    this.#access = accessTo(client, timeout);
+    const { table = defaultTable } = options ?? {};
+    this.ttl = ttl;
+    this.timeout = timeout;
+    this.#table = table;
+    this.#statements = new Statements(table, timeout);
+    this.#queue = new Queue(this.#statements, {
+      query: (statement) => this.#send(statement),
+      run: (statement) => this.#run(statement),
+    });
+    this.#sweep = new Sweep(() => removeStale(this.#access.query, this.#statements));
+  }
+
+  get obstacle(): string | undefined {
+    return this.#access.obstacle();
+  }
+
+  async acquire(name: string, token: string, ttl: number, patience = 0): Promise<Attempt> {
+    const request = requestFor('acquire', name, token, ttl);
+    const waits = patience > 0 && this.#queue.isOpen ? patience : undefined;
+    if (!this.#queue.shouldHandle(request, waits)) {
+      const answer = await this.#run(this.#statements.acquire(request));
+      if (answer >= smallestFence) return { granted: true, fence: answer };
+      if (answer === 0) throw new TypeError('the query returned 0 as its insertId');
+      const retryAfter = answer - held + 1;
+      if (answer >= held && waits === undefined) return { granted: false, retryAfter };
+    }
+    return this.#queue.acquire(request, waits);
+  }
+
+  async extend(name: string, token: string, ttl: number): Promise<boolean> {
+    return this.#changesOurs(this.#statements.extend(requestFor('extend', name, token, ttl)));
+  }
+
+  async release(name: string, token: string, heir = ''): Promise<boolean> {
+    const request = requestFor('release', name, token);
+    const next = heir ? { ...request, holder: sha256(heir) } : undefined;
+    const statements = this.#statements;
+    const statement = next ? statements.releaseTo(next, request) : statements.release(request);
+    // Before the request: in a long outage, the last release of a token fails, too.
+    const isHeir = this.#queue.forget(request);
+    const ours = await this.#changesOurs(statement);
+    if (ours && next) this.#queue.reserved(next);
+    if (!ours) await this.#queue.leave(request, isHeir);
+    this.#sweep.begin();
+    return ours;
+  }
+
+  async record(
+    query: Query,
+    name: string,
+    token: string,
+    heir: string,
+    ttl: number,
+  ): Promise<boolean> {
+    const send = ({ text, values }: Statement) => query(text, values);
+    const row = await send(this.#statements.lockRow(requestFor('extend', name, token)));
+    const [isOurs] = columnOf(row);
+    if (Number(isOurs ?? 0) !== 1) return false;
+    await send(this.#statements.pass(requestFor('extend', name, heir, ttl)));
+    return true;
+  }
+
+  /** Resolves once the store is no longer removing rows in the background. */
+  async settled(): Promise<void> {
+    await Promise.all([this.#sweep.settled(), this.#queue.settled()]);
+  }
+
+  async #changesOurs(statement: Statement): Promise<boolean> {
+    const answer = await this.#run(statement);
+    if (answer === 0 || answer >= smallestFence) return answer !== 0;
+    throw new TypeError(`the query returned ${answer} as its insertId`);
+  }
+
+  /** Resolves to the LAST_INSERT_ID. */
+  async #run(statement: Statement): Promise<number> {
+    return insertIdOf(await this.#send(statement));
+  }
+
+  async #send({ text, values }: Statement): Promise<unknown> {
+    try {
+      return await repeatIfRolledBack(() => this.#access.query(text, values));
+    } catch (error) {
+      throw explained(error, this.#table);
+    }
+  }
+}
+
+function requestFor(operation: Operation, name: string, token: string, ttl = 0): HashedRequest {
+  checkRequest(operation, token, ttl);
+  return { id: sha256(name), holder: sha256(token), ttl };
+}

@@ -1,0 +1,209 @@
+/**
+ * Locks in a table of PostgreSQL, through pg, postgres.js, or any function that sends a query.
+ *
+ * @module dlock-js/postgres
+ */
+import { randomBytes } from 'node:crypto';
+import { within } from '../../base/time-limit.js';
+import type { Attempt, LockStore, News, Query } from '../../store.js';
+import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/options.js';
+import { unexpected } from '../shared/replies.js';
+import { checkMarkedRequest } from '../shared/requests.js';
+import { sha256 } from '../shared/sha256.js';
+import { Sweep } from '../shared/sweep.js';
+import { accessTo, type PostgresAccess } from './access.js';
+import { booleanColumn, numberOf } from './answers.js';
+import type { PgListener, PostgresClient } from './clients.js';
+import { PostgresListener } from './listener.js';
+import { idOf, Queue } from './queue.js';
+import { Relay, type Successor } from './relay.js';
+import { createTable, defaultTable, quotedTable } from './schema.js';
+import { Table } from './table.js';
+
+export type {
+  PGliteClient,
+  PgClient,
+  PgListener,
+  PostgresClient,
+  PostgresJsClient,
+  PostgresQuery,
+} from './clients.js';
+
+/** `prefix` must not begin with NUL. */
+export interface PostgresStoreOptions extends KeyedStoreOptions {
+  /**
+   * The table of the locks: `table` or `schema.table`, of letters, digits and `_`. Case counts. Default: `dlock_locks`.
+   */
+  table?: string | undefined;
+  /**
+   * Creates a client of pg, not connected yet, through which the store wakes waiting processes. It must connect to the
+   * same database directly, not through a pooler. Default: a connection like those of the client, if that is one of pg,
+   * postgres.js or PGlite. For other clients there is none, and waiting processes poll.
+   */
+  listener?: (() => PgListener) | undefined;
+}
+
+/** Returns the statement that creates the table, for a migration. */
+export function schema(table: string = defaultTable): string {
+  return createTable(quotedTable('schema()', table));
+}
+
+/**
+ * Locks shared by everything that uses the same table. A lock is a row, whose key is the SHA-256 of prefix + name.
+ * Needs PostgreSQL 12 or later, and the table that {@link schema} defines.
+ *
+ * The store never closes the client. Each operation must be a transaction of its own: pass a pool, not a client in the
+ * middle of a transaction. While a process waits for locks, the store keeps one more connection open, for
+ * notifications.
+ */
+export class PostgresStore implements LockStore {
+  readonly ttl: number;
+  readonly timeout: number;
+  readonly ordered: boolean;
+  readonly #access: PostgresAccess;
+  readonly #prefix: string;
+  readonly #channel: string;
+  readonly #table: Table;
+  readonly #queue: Queue;
+  readonly #sweep: Sweep;
+  /** Undefined if two callers may use different databases. */
+  readonly #relay: Relay | undefined;
+  readonly #listener: PostgresListener | undefined;
+
+  /** @throws TypeError or RangeError for an unsupported client or invalid options. */
+  constructor(client: PostgresClient, options?: PostgresStoreOptions) {
+    const limits = { prefix: textPrefixes, others: ['table', 'listener'] };
+    const { prefix, ttl, timeout } = readOptions('PostgresStore', options, limits);
+    const { table = defaultTable, listener } = options ?? {};
+    this.#access = accessTo(client, timeout, listener);
+    const { query, openListener, usesOneDatabase } = this.#access;
+    this.ttl = ttl;
+    this.timeout = timeout;
+    this.ordered = usesOneDatabase;
+    this.#relay = usesOneDatabase ? new Relay(timeout) : undefined;
+    this.#prefix = prefix;
+    this.#table = new Table(query, table, timeout);
+    this.#queue = new Queue(this.#table);
+    this.#sweep = new Sweep(async () => booleanColumn((await this.#table.run('sweep'))[0]?.more));
+    this.#channel = table.split('.').at(-1) ?? table;
+    if (!openListener) return;
+    const mailbox = `dlock_${randomBytes(16).toString('hex')}`;
+    this.#listener = new PostgresListener({
+      open: openListener,
+      channels: [mailbox, this.#channel],
+      notify: (channel, payload) => this.#table.run('notify', channel, payload),
+      timeout,
+    });
+  }
+
+  get connected(): boolean | undefined {
+    return this.#access.isConnected?.();
+  }
+
+  get obstacle(): string | undefined {
+    return this.#access.obstacle();
+  }
+
+  async acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {
+    checkMarkedRequest('acquire', token, ttl);
+    const successor = { token, ttl };
+    const [key, shownName] = this.#lock(name);
+    const joined = await this.#relay?.join(key, successor);
+    const passed = joined ?? (await this.#takeReserved(key, successor));
+    if (passed !== undefined) return { granted: true, fence: passed };
+    const request = { key, shownName, ...successor, limit: 1 };
+    const mailbox = this.#listener?.mailbox;
+    // A token that has a place must go through the queue, which removes the place with the grant.
+    const isQueued = patience !== undefined && (mailbox || this.#queue.has(key, token));
+    if (isQueued) return this.#queue.acquire(request, patience, mailbox);
+    const [row] = await this.#table.run('acquire', key, shownName, token, `${ttl}`);
+    const [holder, fence, life] = [row?.token, numberOf(row?.fence), numberOf(row?.life)];
+    if (typeof holder !== 'string' || fence < 1) throw unexpected(row);
+    if (holder === token) return { granted: true, fence };
+    if (patience !== undefined) return this.#queue.acquire(request, patience);
+    return { granted: false, retryAfter: Math.max(life, 0), holder: holder.slice(0, 8) };
+  }
+
+  async acquireShared(
+    name: string,
+    token: string,
+    ttl: number,
+    limit: number,
+    patience?: number,
+  ): Promise<Attempt> {
+    checkMarkedRequest('acquire', token, ttl);
+    const [key, shownName] = this.#lock(name);
+    await this.#relay?.settled(key);
+    const request = { key, shownName, token, ttl, limit };
+    return this.#queue.acquire(request, patience ?? 0, this.#listener?.mailbox);
+  }
+
+  /** Takes the lock if a notification has said that it is reserved for this store. */
+  async #takeReserved(key: string, successor: Successor): Promise<number | undefined> {
+    if (!this.#listener?.takeReservation(key)) return undefined;
+    return this.#queue.takeReserved(key, successor);
+  }
+
+  async extend(name: string, token: string, ttl: number): Promise<boolean> {
+    checkMarkedRequest('extend', token, ttl);
+    const [row] = await this.#table.run('extend', this.#key(name), token, `${ttl}`);
+    return booleanColumn(row?.ours);
+  }
+
+  async release(name: string, token: string, heir?: string): Promise<boolean> {
+    checkMarkedRequest('release', token, 0);
+    const key = this.#key(name);
+    this.#queue.forget(key, token);
+    this.#sweep.begin();
+    const release = () => this.#release(key, token, heir);
+    if (!this.#relay) return release();
+    const pass = (to: Successor) => this.#queue.pass(key, token, to, heir && idOf(heir));
+    return this.#relay.release(key, { heir, pass, release });
+  }
+
+  async #release(key: string, token: string, heir: string | undefined): Promise<boolean> {
+    if (heir === undefined) {
+      const [row] = await this.#table.run('release', key, token, this.#channel);
+      if (row) return booleanColumn(row.ours);
+    }
+    if (heir !== undefined) this.#queue.reserved(key, heir);
+    const ids = [idOf(token), heir === undefined ? '' : idOf(heir)];
+    const [row] = await this.#table.run('releaseQueued', key, token, ...ids, this.#channel);
+    return row !== undefined && booleanColumn(row.ours);
+  }
+
+  /** At the isolation level REPEATABLE READ, it fails with a serialization error if the lock has changed meanwhile. */
+  record(query: Query, name: string, token: string, heir: string, ttl: number): Promise<boolean> {
+    return this.#table.pass(query, this.#key(name), token, heir, `${ttl}`);
+  }
+
+  async watch(name: string, wake: (news?: News) => void): Promise<AsyncDisposable> {
+    if (!this.#listener) throw new Error('This client cannot listen');
+    const [key, shownName] = this.#lock(name);
+    const watch = await this.#listener.watch(key, wake);
+    try {
+      // A client that has lost its server may hold the request back forever.
+      const marked = this.#table.run('watch', key, shownName);
+      await within(this.timeout, 'not watching', marked, 'idle');
+      return watch;
+    } catch (error) {
+      await watch[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  settled(): Promise<void> {
+    return this.#sweep.settled();
+  }
+
+  /** A hash: text cannot hold every name, an index no long ones, and a collation may take two names for the same. */
+  #key(name: string): string {
+    return sha256(this.#prefix + name);
+  }
+
+  /** The key, and the name for people who read the table: short, and in ASCII, which any encoding can store. */
+  #lock(name: string): [key: string, shown: string] {
+    const text = (this.#prefix + name).slice(0, 100);
+    return [this.#key(name), text.replace(/[^ -~]/g, '?')];
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * A store made of several stores: a lease holds its lock in a majority of them.
+ *
+ * @module dlock-js/quorum
+ */
+import { clock, idlePause } from '../../base/clock.js';
+import { shown } from '../../base/shown.js';
+import type { Attempt, LockStore } from '../../store.js';
+import { readOptions, type StoreOptions } from '../shared/options.js';
+import { checkRequest } from '../shared/requests.js';
+import { acquireMajority } from './acquire.js';
+import { Member } from './member.js';
+import { Poll } from './poll.js';
+
+/** The times of a {@link QuorumStore}; its members keep their own. */
+export interface QuorumStoreOptions extends StoreOptions {}
+
+/**
+ * How much of the store's `timeout` one member may take to answer. The core repeats a failed acquire within the same
+ * `timeout`, so it is less than a half. The remaining fifth is left to report what each member said the second time.
+ */
+const shareOfTimeout = 0.4;
+
+/**
+ * Locks shared by all processes that use the same stores, the members of the quorum. It works as long as a majority of
+ * them answers: of three, one may be down, slow or full; of five, two. (A fourth adds nothing to three: a majority of
+ * four is three.) The members must be independent of each other, each on a server of its own. They may be of different
+ * kinds.
+ *
+ * This is the Redlock algorithm (redis.io, "Distributed Locks with Redis"). All members are asked at once, with the
+ * same token. The lease counts from before the first request, less 1 % and 2 ms, since clocks run at slightly different
+ * speeds.
+ *
+ * This relies on two properties of the members. Their clocks run at nearly the same speed. And they forget no lease
+ * that still counts on their vote: a member that restarts empty must stay away for the longest ttl. After that, the
+ * next extension gives it its vote again, so the members can be restarted one after the other.
+ *
+ * As Kleppmann objects ("How to do distributed locking"), no lease can keep out a holder that was stopped and then goes
+ * on; only a fence can. Independent counters cannot produce one, so `fence` is undefined.
+ */
+export class QuorumStore implements LockStore {
+  readonly ttl: number;
+  readonly timeout: number;
+  /** True if all members are ordered. */
+  readonly ordered: boolean;
+  /** The smallest `maxTtl` of the members. */
+  readonly maxTtl?: number;
+  /**
+   * A quorum cannot enforce a finite limit. With a limit of two, three holders could each have another majority of
+   * three members (AB, BC, AC), and no member would see more than two.
+   */
+  readonly limits = 'unlimited';
+  /** Present if all members have it. Any two majorities share a member, which keeps out readers or writers. */
+  readonly acquireShared?: NonNullable<LockStore['acquireShared']>;
+  readonly #members: Member[];
+  readonly #majority: number;
+
+  /**
+   * @throws TypeError unless `stores` is a list of different stores, with at least one.
+   * @throws TypeError or RangeError for invalid options.
+   */
+  constructor(stores: readonly LockStore[], options?: QuorumStoreOptions) {
+    checkStores(stores);
+    const limits = stores.flatMap(({ maxTtl }) => maxTtl ?? []);
+    if (limits.length > 0) this.maxTtl = Math.min(...limits);
+    const { ttl, timeout } = readOptions('QuorumStore', options, { maxTtl: this.maxTtl });
+    this.ttl = ttl;
+    this.timeout = timeout;
+    this.ordered = stores.every(({ ordered }) => ordered);
+    if (stores.every(({ acquireShared }) => acquireShared)) {
+      this.acquireShared = (name, token, ttl) => this.#acquire(name, token, ttl, true);
+    }
+    this.#members = stores.map((store) => new Member(store));
+    this.#majority = Math.floor(stores.length / 2) + 1;
+  }
+
+  /** Asks all members, and grants the lock if a majority of them does. */
+  acquire(name: string, token: string, ttl: number): Promise<Attempt> {
+    return this.#acquire(name, token, ttl, false);
+  }
+
+  async #acquire(name: string, token: string, ttl: number, isShared: boolean): Promise<Attempt> {
+    checkRequest('acquire', token, ttl);
+    const request = { name, token, ttl, isShared };
+    return acquireMajority(this.#members, this.#majority, request, this.#limit);
+  }
+
+  /**
+   * True or false as soon as a majority says so. Members that say no, now or later, are then asked in the background to
+   * take the lock again. So a member that was down, or restarted empty, gets its vote back, and the next one may go
+   * down.
+   *
+   * Even so, two leases are never valid at the same time. A member takes the lock only if nobody holds it there, and
+   * its vote counts only once it says yes to a later extension. So each valid lease still has a majority, and any two
+   * majorities share a member.
+   */
+  async extend(name: string, token: string, ttl: number, limit = 1): Promise<boolean> {
+    checkRequest('extend', token, ttl);
+    const request = { name, token, ttl, isShared: limit > 1 };
+    const end = clock.monotonic() + ttl;
+    const asked = this.#members.map((member) => {
+      const answer = member.extend(request, this.#limit);
+      return { member, answer };
+    });
+    const poll = new Poll<(typeof asked)[number], boolean>(this.#majority, (isHeld) => isHeld);
+    poll.ask(asked, ({ answer }) => answer);
+    await poll.until(() => poll.isWon || poll.isLost || poll.isFailed);
+    if (!verdict(poll)) return false;
+    for (const { member, answer } of asked) {
+      const renew = (isHeld: boolean) => (isHeld ? undefined : member.renew(name, token, end));
+      answer.then(renew).catch(() => {});
+    }
+    return true;
+  }
+
+  /**
+   * True if a majority still held the lock for this token, false if that is impossible; otherwise it throws. It asks
+   * all members in any case, and repeats the request in the background to those that fail.
+   */
+  async release(name: string, token: string): Promise<boolean> {
+    checkRequest('release', token, 0);
+    const poll = new Poll<Member, boolean>(this.#majority, (wasHeld) => wasHeld);
+    poll.ask(this.#members, (member) => member.release(name, token, this.#limit));
+    const start = clock.monotonic();
+    await poll.until(() => poll.isWon || poll.isLost || poll.isFailed);
+    // The others get as long again, so that the lock is usually free at every member when this resolves.
+    await poll.until(() => false, clock.monotonic() - start + 1);
+    return verdict(poll);
+  }
+
+  /**
+   * Resolves once a majority of the members is watched; rejects if that is impossible.
+   *
+   * Calls `wake` if a majority has woken within the time that a member may take to answer. A single member proves
+   * nothing: it also wakes when a caller that was refused releases the votes that it got. If that counted, waiting
+   * processes would wake each other endlessly.
+   */
+  async watch(name: string, wake: () => void): Promise<AsyncDisposable> {
+    const wokenAt = new Map<Member, number>();
+    let isClosed = false;
+    const open = (member: Member) =>
+      member.watch(name, () => {
+        const now = clock.monotonic();
+        wokenAt.set(member, now);
+        const recent = [...wokenAt.values()].filter((time) => time > now - this.#limit);
+        if (recent.length >= this.#majority && !isClosed) wake();
+      });
+    const watches = this.#members.map(open);
+    // Closes in the background. A member may still wake until its watch is closed.
+    const close = async () => {
+      isClosed = true;
+      for (const watch of watches)
+        watch.then((opened) => opened[Symbol.asyncDispose]()).catch(() => {});
+    };
+    const poll = new Poll<Promise<AsyncDisposable>, AsyncDisposable>(this.#majority, () => true);
+    poll.ask(watches, (watch) => watch);
+    await poll.until(() => poll.isWon || poll.isFailed);
+    if (poll.isWon) return { [Symbol.asyncDispose]: close };
+    await close();
+    throw poll.undecided();
+  }
+
+  /**
+   * Resolves once all members have released the locks that no lease holds any more. A member that does not answer
+   * delays this by one time limit at most.
+   */
+  async settled(): Promise<void> {
+    const all = this.#members.map((member) => member.settled());
+    await Promise.race([Promise.all(all), idlePause(this.#limit)]);
+  }
+
+  get #limit(): number {
+    return this.timeout * shareOfTimeout;
+  }
+}
+
+function verdict(poll: Poll<unknown, boolean>): boolean {
+  if (poll.isWon) return true;
+  if (poll.isLost) return false;
+  throw poll.undecided();
+}
+
+function checkStores(stores: readonly LockStore[]): void {
+  if (!Array.isArray(stores) || stores.length === 0) {
+    throw new TypeError(
+      `QuorumStore needs a list of stores, not ${stores?.length === 0 ? 'an empty one' : shown(stores)}`,
+    );
+  }
+  for (const [index, store] of stores.entries()) {
+    const operations = [store?.acquire, store?.extend, store?.release];
+    if (!operations.every((operation) => typeof operation === 'function')) {
+      throw new TypeError(
+        `Store ${index + 1} of a quorum must be a LockStore, not ${shown(store)}`,
+      );
+    }
+    if (stores.indexOf(store) !== index) {
+      throw new TypeError(`Store ${index + 1} of a quorum is in the list already: it has one vote`);
+    }
+  }
+}

@@ -1,0 +1,123 @@
+/**
+ * Lua functions that several scripts use, for the queue and the holders of a lock. The comments are outside of the Lua
+ * text, since that is sent to the server and is part of every bundle.
+ *
+ * A script defines these variables first: the keys `lock`, `queue`, `places` and `holders`, and `channel`, on which
+ * releases of the lock are published.
+ *
+ * `call` aborts the script if a command fails; `try` continues. Commands on the queue use `try`: a user without the
+ * right to them can still acquire and release locks, but in no fixed order.
+ */
+import { alarms, backupWaiterOffset, reservationTtl } from '../shared/queue-policy.js';
+
+/** `lifetime` returns the remaining life of the lock's key in milliseconds, at least 1; or 0 if it never expires. */
+export const lifetime = `
+local function lifetime()
+  local life = call('PTTL', KEYS[1])
+  return life == -1 and 0 or math.max(life, 1)
+end`;
+
+/**
+ * `id` is the SHA-1 of the token, `now` the server's time in milliseconds.
+ *
+ * `ms` formats a time for a command. Redis 7.2.0 to 7.2.4 may format a plain number as `1e+08`, and then reject it.
+ */
+export const basics = `
+local id, clock = redis.sha1hex(ARGV[1]), call('TIME')
+local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
+local function ms(time) return string.format('%.0f', time) end`;
+
+/**
+ * `leave` removes a place from the queue, and returns whether it was there.
+ *
+ * `read` returns the details of a place: until when it is kept, its limit and its mailbox.
+ *
+ * `first` returns the first place that has not expired, its limit and its mailbox. It removes expired places before it.
+ */
+export const queueing = `
+local function leave(place)
+  try('HDEL', places, place)
+  return try('ZREM', queue, place) == 1
+end
+local function read(place)
+  local kept, limit, mailbox = string.match(tostring(try('HGET', places, place)), '^(%d+) (%d+) (.*)$')
+  return tonumber(kept) or 0, tonumber(limit) or 1, mailbox or ''
+end
+local function first()
+  local place = try('ZRANGE', queue, 0, 0)[1]
+  if not place then return end
+  local kept, limit, mailbox = read(place)
+  if kept > now then return place, limit, mailbox end
+  if leave(place) then return first() end
+end`;
+
+/**
+ * For shared locks.
+ *
+ * `count` removes expired holders, and returns how many are left, including reservations.
+ *
+ * `settle` sets the lock's key to expire with the last holder, or deletes it if there is none. `joins` adds a holder
+ * for `life` milliseconds. The lock is written before the new holder: if the script fails in between, no holder is left
+ * whose lock others could take.
+ *
+ * If `lock` is `>shared` but `holders` is empty, the lock has holders that this script cannot see, and it must not
+ * take, change or delete the lock. This happens if one process sets a prefix in its client, and another one sets the
+ * same prefix in its store: their keys for the lock are the same, but their keys for the holders differ.
+ */
+export const settling = `
+local function count()
+  call('ZREMRANGEBYSCORE', holders, '-inf', now)
+  return call('ZCARD', holders)
+end
+local function settle(joins, life)
+  local ends = tonumber(call('ZRANGE', holders, -1, -1, 'WITHSCORES')[2] or 0)
+  if joins then ends = math.max(ends, now + life) end
+  if ends <= now then return call('DEL', lock) end
+  call('SET', lock, '>shared', 'PX', ms(ends - now))
+  if joins then call('ZADD', holders, now + life, joins) end
+  call('PEXPIRE', holders, ms(ends - now))
+end`;
+
+/**
+ * `reserve` reserves the lock for a place in the queue, for `reservationTtl` milliseconds.
+ *
+ * `tell` publishes to a mailbox after how many milliseconds to ask, and for which lock. It returns the number of
+ * receivers. A place without a mailbox belongs to a process that polls: it is not told, and counts as reached.
+ *
+ * `callNext` reserves the lock for the first place in the queue, if it may hold the lock now, and wakes its process. Two
+ * processes behind it are told to ask later, in case the first one is dead (see `alarms` in `queue-policy.ts`).
+ *
+ * - `!` before a mailbox means that its subscriber is on this server. If nobody receives the message, the process is
+ *   dead: its place is removed, and the next one is called.
+ * - If the user has no right to publish, the lock is not reserved, since the process would not learn of it.
+ * - `isNew` says that this place has just become the first. If the lock is still held, its process is woken
+ *   nevertheless, to learn how long the holder lives.
+ *
+ * It returns false if there is no process to wake.
+ */
+export const calling = `
+local function reserve(place, limit)
+  if limit == 1 then call('SET', lock, '>' .. place, 'PX', ${reservationTtl})
+  else settle('>' .. place, ${reservationTtl}) end
+end
+local function tell(mailbox, after)
+  return mailbox == '' and 1 or try('PUBLISH', string.sub(mailbox, 2), after .. ' ' .. channel)
+end
+local function callNext(isNew)
+  local place, limit, mailbox = first()
+  if not place then return false end
+  local held = call('GET', lock)
+  local others = held == '>shared' and count() or 0
+  if held and (others == 0 or others >= limit) then
+    if isNew then tell(mailbox, 0) end
+    return true
+  end
+  local heard = tell(mailbox, 0)
+  if type(heard) ~= 'number' or not leave(place) then return false end
+  if heard == 0 and string.sub(mailbox, 1, 1) == '!' then return callNext(isNew) end
+  reserve(place, limit)
+  local behind = try('ZRANGE', queue, 0, ${backupWaiterOffset})
+  if #behind > 0 then tell(select(3, read(behind[1])), ${alarms[0]}) end
+  if #behind > 1 then tell(select(3, read(behind[#behind])), ${alarms[1]}) end
+  return true
+end`;

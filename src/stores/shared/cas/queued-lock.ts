@@ -1,0 +1,249 @@
+/**
+ * The rules of a lock with a queue: who may hold the lock, and who gets it next. Stores that read and write the state
+ * of a lock as a whole share them: memory, files, MongoDB and DynamoDB.
+ *
+ * A refused token whose caller waits gets a place at the end of the queue. When the lock comes free, it is reserved for
+ * the first place for `reservationTtl`, and the process of that token is woken. Until the reservation expires, no other token
+ * can take the lock.
+ *
+ * All times are in milliseconds, by the clock of the store.
+ */
+import type { Attempt } from '../../../store.js';
+import {
+  alarms,
+  backupWaiterOffset,
+  keptFor,
+  reservationTtl,
+  retryAfter,
+} from '../queue-policy.js';
+
+/** A token that holds the lock, or for which the lock is reserved. */
+export interface Holder {
+  /** Undefined while the lock is only reserved for the token. */
+  readonly fence?: number | undefined;
+  /** Whether the token holds the lock exclusively. */
+  readonly isAlone: boolean;
+  /** When the lease or the reservation expires. */
+  end: number;
+}
+
+/** A place in the queue. */
+export interface Place {
+  /** When the place expires, unless the token asks again. */
+  readonly end: number;
+  /** How many holders at once the request of the token allows. */
+  readonly limit: number;
+  readonly mailbox: string;
+}
+
+/** The arguments of `acquire` and `acquireShared` of a store. */
+export interface AcquireRequest {
+  readonly token: string;
+  readonly ttl: number;
+  readonly limit: number;
+  /** Undefined: the caller does not wait, and needs no place in the queue. */
+  readonly patience?: number | undefined;
+  /** The address at which the store wakes the caller; empty: the store cannot wake it, and the caller polls. */
+  readonly mailbox: string;
+}
+
+/** A wake-up: the processes with this mailbox are to ask for the lock. */
+export interface WakeUp {
+  /** Undefined: all processes that watch the lock. */
+  readonly mailbox?: string | undefined;
+  /** In how many milliseconds to ask. Undefined: now. */
+  readonly after?: number | undefined;
+}
+
+export class QueuedLock {
+  /** By token. */
+  readonly holders: Map<string, Holder>;
+  /** By token, first come, first served. */
+  readonly queue: Map<string, Place>;
+  /** The wake-ups that the store has yet to send. */
+  readonly calls: WakeUp[] = [];
+  /**
+   * Whether an operation has changed the state, so that the store must write it. Dropping expired entries does not
+   * count.
+   */
+  isChanged = false;
+  /** The time at which the current operation began. */
+  #now = 0;
+  readonly #clockError: number;
+
+  /** @param clockError how far the time that operations are given may be behind the real time of the store. */
+  constructor(
+    holders?: Iterable<[string, Holder]>,
+    queue?: Iterable<[string, Place]>,
+    clockError = 0,
+  ) {
+    this.holders = new Map(holders);
+    this.queue = new Map(queue);
+    this.#clockError = clockError;
+  }
+
+  /** @param nextFence called only if the lock is granted. */
+  acquire(request: AcquireRequest, now: number, nextFence: () => number): Attempt {
+    this.#begin(now);
+    const { token, ttl, limit } = request;
+    const own = this.holders.get(token);
+    if (own?.fence !== undefined) return { granted: true, fence: own.fence };
+    // A request to share the lock must not overtake the queue. But if nobody holds the lock, the queue does not count:
+    // its processes may be dead.
+    const isNext = this.holders.size === 0 || own || this.#isFirst(token);
+    if (!isNext || !this.#hasRoom(token, limit)) {
+      if (own) this.#returnToQueue(request, own);
+      return this.#refuse(request);
+    }
+    this.isChanged = true;
+    this.queue.delete(token);
+    const fence = nextFence();
+    this.holders.set(token, { fence, isAlone: limit === 1, end: this.#endIn(ttl) });
+    if (limit > 1) this.#reserveForFirst();
+    return { granted: true, fence };
+  }
+
+  extend(token: string, ttl: number, now: number): boolean {
+    this.#begin(now);
+    const holder = this.holders.get(token);
+    if (holder?.fence === undefined) return false;
+    this.isChanged = true;
+    holder.end = this.#endIn(ttl);
+    return true;
+  }
+
+  /**
+   * Releases the lock, or gives up the place of the token or a reservation for it.
+   *
+   * @param heir the token that gets the lock next, ahead of the queue.
+   * @returns whether the token held the lock.
+   */
+  release(token: string, now: number, heir?: string): boolean {
+    this.#begin(now);
+    const holder = this.holders.get(token);
+    const wasFirst = this.#isFirst(token);
+    const hadPlace = this.queue.delete(token);
+    if (!holder && !hadPlace) return false;
+    this.isChanged = true;
+    this.holders.delete(token);
+    if (holder && heir !== undefined) this.#reserve(heir, 1);
+    else if (this.queue.size > 0) this.#reserveForFirst(hadPlace && wasFirst);
+    else if (holder) this.calls.push({});
+    return holder?.fence !== undefined;
+  }
+
+  /** Drops all places and reservations. If nobody holds the lock, the next token that asks gets it. */
+  dissolveQueue(): void {
+    this.queue.clear();
+    for (const [token, { fence }] of this.holders) {
+      if (fence === undefined) this.holders.delete(token);
+    }
+    this.calls.splice(0);
+    if (this.holders.size === 0) this.calls.push({});
+  }
+
+  /** Whether nobody holds the lock, and nobody waits for it. */
+  isFree(now: number): boolean {
+    this.#begin(now);
+    return this.holders.size + this.queue.size === 0;
+  }
+
+  /** Drops expired holders, and expired places at the head of the queue. */
+  #begin(now: number): void {
+    this.#now = now;
+    for (const [token, { end }] of this.holders) if (end <= now) this.holders.delete(token);
+    for (const [token, { end }] of this.queue) {
+      if (end > now) break;
+      this.queue.delete(token);
+    }
+  }
+
+  /** Whether no other token is ahead of this one in the queue. */
+  #isFirst(token: string): boolean {
+    const [first = token] = this.queue.keys();
+    return first === token;
+  }
+
+  /** Whether the token may hold the lock together with its present holders. */
+  #hasRoom(token: string, limit: number): boolean {
+    let others = 0;
+    for (const [other, { isAlone }] of this.holders) {
+      if (other === token) continue;
+      if (isAlone) return false;
+      others += 1;
+    }
+    return others < limit;
+  }
+
+  /** Turns a reservation back into the first place of the queue: others with a larger limit have taken the lock since. */
+  #returnToQueue({ token, limit, mailbox }: AcquireRequest, { end }: Holder): void {
+    this.isChanged = true;
+    this.holders.delete(token);
+    const others = [...this.queue];
+    this.queue.clear();
+    this.queue.set(token, { end, limit, mailbox });
+    for (const [other, place] of others) this.queue.set(other, place);
+  }
+
+  /** Refuses the lock. If the caller waits, gives the token the last place in the queue, or renews its place. */
+  #refuse({ token, limit, patience, mailbox }: AcquireRequest): Attempt {
+    const life = this.#timeUntilFree(limit);
+    if (patience === undefined) return { granted: false, retryAfter: life };
+    const place = this.queue.get(token) ?? { end: this.#now, limit, mailbox };
+    this.queue.set(token, place);
+    const ahead = [...this.queue.keys()].indexOf(token);
+    const isPolling = mailbox === '';
+    let placeFor = place.end - this.#now;
+    // Processes that poll ask often, and each change of the state makes concurrent requests start over. So they get
+    // their place for twice as long, and renew it only once in a few requests.
+    if (!isPolling || placeFor < patience) {
+      this.isChanged = true;
+      placeFor = keptFor(patience, ahead);
+      this.queue.set(token, {
+        end: this.#endIn(isPolling ? 2 * placeFor : placeFor),
+        limit,
+        mailbox,
+      });
+    }
+    const refusal = { granted: false, placeFor, retryAfter: retryAfter(life, ahead) } as const;
+    return isPolling ? { ...refusal, ahead } : refusal;
+  }
+
+  /** The time at which at least `ms` milliseconds have passed. */
+  #endIn(ms: number): number {
+    return this.#now + this.#clockError + ms;
+  }
+
+  /** How long until a token may get the lock: until all holders have expired, or one of them if the lock is shared. */
+  #timeUntilFree(limit: number): number | undefined {
+    if (this.holders.size === 0) return undefined;
+    const ends = Array.from(this.holders.values(), ({ end }) => end);
+    return (limit === 1 ? Math.max(...ends) : Math.min(...ends)) - this.#now;
+  }
+
+  /**
+   * Reserves the lock for the first in the queue and wakes it, if it may hold the lock now. Two processes further back
+   * are told to ask a little later, in case the first is dead.
+   *
+   * @param isNewFirst whether the first place was the second until now. That process is woken in any case: it asks, and
+   * so learns when the lease of the holder expires.
+   */
+  #reserveForFirst(isNewFirst = false): void {
+    const [first, ...behind] = this.queue;
+    if (!first) return;
+    const [token, { limit, mailbox }] = first;
+    const hasRoom = this.#hasRoom(token, limit);
+    if (hasRoom || isNewFirst) this.calls.push({ mailbox });
+    if (!hasRoom) return;
+    this.#reserve(token, limit);
+    const [second, ...others] = behind.slice(0, backupWaiterOffset + 1);
+    for (const [index, guard] of [second, others.at(-1)].entries()) {
+      if (guard) this.calls.push({ mailbox: guard[1].mailbox, after: alarms[index] });
+    }
+  }
+
+  #reserve(token: string, limit: number): void {
+    this.queue.delete(token);
+    this.holders.set(token, { isAlone: limit === 1, end: this.#endIn(reservationTtl) });
+  }
+}

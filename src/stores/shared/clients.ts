@@ -1,0 +1,74 @@
+/** Detects which library a client is from, so that a store can refuse the wrong one. */
+import { shown } from '../../base/shown.js';
+
+/** The store for the clients of each library. */
+const stores = {
+  redis: 'RedisStore',
+  ioredis: 'IoredisStore',
+  '@valkey/valkey-glide': 'GlideStore',
+  'memcache-client': 'MemcacheStore',
+  'mysql2/promise or mariadb': 'MysqlStore',
+  pg: 'PostgresStore',
+  postgres: 'PostgresStore',
+  pglite: 'PostgresStore',
+};
+export type Library = keyof typeof stores;
+
+/** Clients whose commands do not return a promise. */
+const withoutPromises = 'redis in legacy mode, or a transaction';
+
+/**
+ * Checks the client when a store is created. Clients of different libraries have methods with the same names, but other
+ * arguments or results: the wrong client would fail only at the first lock, or not at all.
+ *
+ * @throws TypeError unless `client` is from `library`. The message names the store that fits the client.
+ */
+export function checkClient(library: Library, client: unknown): void {
+  const found = libraryOf(client);
+  if (found === library) return;
+  const given = clientShown(client);
+  const fitting = stores[found as Library];
+  const hint = fitting ? `, which ${fitting} takes` : '';
+  throw new TypeError(`${stores[library]} needs a client of ${library}, not ${given}${hint}`);
+}
+
+/** Describes in a message what was passed as a client. */
+export function clientShown(client: unknown): string {
+  if (client instanceof Promise) return 'a promise of one: await it first';
+  const library = libraryOf(client);
+  return library ? `a client of ${library}` : shown(client);
+}
+
+/**
+ * The properties by which a client is recognized. The first row whose properties all exist wins. It names the library,
+ * or describes a client that no store accepts.
+ */
+const marks: readonly (readonly [library: string, ...properties: string[]])[] = [
+  // node-redis has each command in capitals, too.
+  ['redis', 'EVAL', 'connect'],
+  [withoutPromises, 'EVAL'],
+  ['@valkey/valkey-glide', 'customCommand', 'invokeScript'],
+  ['ioredis', 'eval', 'status'],
+  ['mysql2 that calls back; pass what its .promise() gives', 'query', 'execute', 'promise'],
+  ['a cluster of servers', 'query', 'execute', 'of'],
+  ['mysql2/promise or mariadb', 'query', 'execute', 'end'],
+  ['a cluster of servers', 'query', 'execute'],
+  ['memcache-client', 'xsend', 'gets'],
+  ['postgres', 'unsafe', 'notify'],
+  ['knex', 'raw', 'queryBuilder'],
+  ['pglite', 'query', 'exec', 'waitReady'],
+  // A pool, then a single client.
+  ['pg', 'query', 'Client', 'connect'],
+  ['pg', 'query', 'connectionParameters'],
+];
+
+/** Returns the library of a client, or a description of a client that no store accepts; undefined if unknown. */
+export function libraryOf(client: unknown): string | undefined {
+  const given = Object(client);
+  const [library] =
+    marks.find(([, ...properties]) => properties.every((each) => given[each])) ?? [];
+  if (library === 'redis' && given.options?.legacyMode) return withoutPromises;
+  // Only the name of the class distinguishes a client with callbacks from one with promises.
+  const isCallback = library?.endsWith('mariadb') && /Callback$/.test(given.constructor.name);
+  return isCallback ? 'mariadb/callback; import mariadb itself' : library;
+}

@@ -1,0 +1,24 @@
+/** Sends the requests of the same tick in shared packets. */
+import { nextTick } from '../../base/next-tick.js';
+
+/** The part of a Node.js stream that this needs; see `writable.cork`. */
+export interface Corkable {
+  readonly writableCorked: number;
+  readonly writableLength: number;
+  cork(): void;
+  uncork(): void;
+}
+
+/** In bytes. Once so much is buffered, it is sent before the end of the tick, so that the server can start on it. */
+const packetSize = 4_096;
+
+/**
+ * Buffers all writes to the stream until the end of the tick. A client that writes each request by itself spends most
+ * of its time on system calls.
+ */
+export function corkForNow(stream: Corkable): void {
+  if (stream.writableCorked === 0) nextTick(() => stream.uncork());
+  else if (stream.writableLength < packetSize) return;
+  else stream.uncork();
+  stream.cork();
+}

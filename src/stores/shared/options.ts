@@ -1,0 +1,59 @@
+/** The options that all stores share, their defaults, and the checks in the constructors. */
+import { checkOptions, checkTime, requirements } from '../../base/arguments.js';
+import { longestTimer } from '../../base/clock.js';
+
+export interface StoreOptions {
+  /** Time to live of a lease that specifies none, in milliseconds. Default: 30 000, or the store's limit. */
+  ttl?: number | undefined;
+  /** The longest wait for one answer, in milliseconds: at most 2 147 483 647. Default: 5 000. */
+  timeout?: number | undefined;
+}
+
+export interface KeyedStoreOptions extends StoreOptions {
+  /** What every key of this store begins with; may be empty. Default: `dlock:`. */
+  prefix?: string | undefined;
+}
+
+export const defaults = { prefix: 'dlock:', ttl: 30_000, timeout: 5_000 };
+
+/**
+ * The prefixes that stores with UTF-8 keys accept. A lone surrogate has no encoding in UTF-8, so two prefixes could
+ * become the same. Keys that begin with NUL are reserved for Dlock.
+ */
+export const textPrefixes = {
+  allowed: /^(?!\0)\P{Cs}*$/u,
+  rule: 'be well-formed Unicode and not begin with NUL',
+};
+
+/** What a kind of store supports. */
+export interface Limits {
+  readonly maxTtl?: number | undefined;
+  /** The allowed prefixes, and that rule in words for the error message. Absent if the store has no prefix. */
+  readonly prefix?: { readonly allowed: RegExp; readonly rule: string };
+  /** Further options of the store, which it checks itself. */
+  readonly others?: readonly string[];
+}
+
+/**
+ * Checks the options of a store, and adds the defaults.
+ *
+ * @param store the name of its class, for messages.
+ * @throws TypeError for an unknown option, or one of the wrong type.
+ * @throws RangeError for a time or a prefix outside the limits.
+ */
+export function readOptions(
+  store: string,
+  options: KeyedStoreOptions = {},
+  { maxTtl = Number.MAX_SAFE_INTEGER, prefix: prefixes, others = [] }: Limits = {},
+): typeof defaults {
+  const known = [...(prefixes ? ['prefix'] : []), 'ttl', 'timeout', ...others];
+  checkOptions(store, options, known);
+  const { prefix = defaults.prefix, timeout = defaults.timeout } = options;
+  const { ttl = Math.min(defaults.ttl, maxTtl) } = options;
+  checkTime(store, 'ttl', ttl, 1, maxTtl);
+  checkTime(store, 'timeout', timeout, 1, longestTimer);
+  const must = requirements(store);
+  must(TypeError, typeof prefix === 'string', 'prefix', 'be a string', prefix);
+  must(RangeError, prefixes?.allowed.test(prefix) ?? true, 'prefix', `${prefixes?.rule}`, prefix);
+  return { prefix, ttl, timeout };
+}

@@ -1,0 +1,37 @@
+/** The rules of the queue that all stores share. All times are in milliseconds. */
+
+/** After a release, the lock is reserved for the first in the queue for this time. Its process must ask by then. */
+export const reservationTtl = 1_000;
+
+/**
+ * The process for which the lock is reserved may be dead. So two processes behind it ask after these times, when the reservation
+ * has expired. One is the next in the queue. The other is further back, since neighbours may have died together: the
+ * last in the queue, but at most `backupWaiterOffset` places behind the next.
+ */
+export const alarms = [reservationTtl + 50, 2 * reservationTtl + 50] as const;
+export const backupWaiterOffset = 15;
+
+/** When a lease expires without a release, each process in the queue asks so much later than the one before it. */
+export const stagger = 500;
+
+/** From this rank on, all places are kept for the same time: see `keptFor`. */
+export const maxRankFactor = 60;
+
+/**
+ * Returns how long the store keeps a place for a process that asks again within `patience`. A process far behind may
+ * pause for longer: otherwise a thousand waiting processes would send a thousand requests every three seconds.
+ *
+ * @param ahead how many places are before it in the queue.
+ */
+export function keptFor(patience: number, ahead: number): number {
+  return patience * Math.min(Math.max(ahead, 1), maxRankFactor);
+}
+
+/**
+ * Returns when to ask again for a lock whose lease or reservation expires in `life` milliseconds. The first in the queue
+ * asks at that time. The processes behind it follow one after the other, since those before them may have died with the
+ * holder.
+ */
+export function retryAfter(life: number | undefined, ahead: number): number | undefined {
+  return life === undefined ? undefined : life + ahead * stagger;
+}

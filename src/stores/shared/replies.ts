@@ -1,0 +1,14 @@
+/** Checks the answers of servers. An unexpected answer is an error, never a grant. */
+import { shown } from '../../base/shown.js';
+
+export function parseBoolean(value: unknown): boolean {
+  if (typeof value === 'boolean') return value;
+  throw unexpected(value);
+}
+
+/** Of an object, the message shows only the names of the fields, since a value may be a token. */
+export function unexpected(answer: unknown): TypeError {
+  const isObject = Object(answer) === answer;
+  const text = isObject ? `{ ${Object.keys(Object(answer)).join(', ')} }` : shown(answer);
+  return new TypeError(`unexpected answer ${text.slice(0, 200)}`);
+}

@@ -1,0 +1,34 @@
+/** Checks that Dlock calls the methods of a store, and not its user. */
+import type { Operation } from '../../base/errors.js';
+
+/** What a user should call instead. */
+const instead: Record<Operation, string> = {
+  acquire: 'tryAcquire(store, name)',
+  extend: 'extend() of the lease',
+  release: 'release() of the lease',
+};
+
+/**
+ * Editors suggest the methods of a store to its users. A user who called one without a token and a ttl would get a lock
+ * that nobody renews and nobody can release.
+ *
+ * @param ttl 0 for operations that have none.
+ * @throws TypeError that says what to call instead.
+ */
+export function checkRequest(operation: Operation, token: string, ttl: number): void {
+  if (typeof token === 'string' && token !== '' && typeof ttl === 'number' && ttl >= 0) return;
+  throw new TypeError(
+    `${operation}() of a store is called by Dlock, with a token: call ${instead[operation]} instead`,
+  );
+}
+
+/**
+ * The same check for stores that also write markers in the place of a token, for a reservation or a shared lock. Markers
+ * begin with `>`.
+ *
+ * @throws TypeError also for a token that begins with `>`.
+ */
+export function checkMarkedRequest(operation: Operation, token: string, ttl: number): void {
+  checkRequest(operation, token, ttl);
+  if (token.startsWith('>')) throw new TypeError('A token must not begin with ">"');
+}

@@ -1,0 +1,81 @@
+/** Connections to a server that has vanished or become read-only, as after a failover. */
+import { longestTimer } from '../../../base/clock.js';
+import { reasonOf } from '../../../base/errors.js';
+
+/**
+ * After how many milliseconds without an answer a connection counts as dead. A server can vanish without closing its
+ * connections. The limit leaves the server time to report its own timeout first: MariaDB rounds that up to whole
+ * seconds.
+ */
+export function deadAfter(timeout: number): number {
+  return Math.min(timeout + 1_000, longestTimer);
+}
+
+/** How a store sends its statements. */
+export interface Access<Ask> {
+  readonly query: Ask;
+  /** Why requests may get no answer, if the client can tell; see `obstacle` of a store. */
+  obstacle(): string | undefined;
+}
+
+/**
+ * For connections that the store cannot replace: a single connection, or those behind a function. Errors say which pool
+ * to pass to the store instead.
+ */
+export function unpooledExecutor<Value, Answer>(
+  ask: (text: string, values: Value[]) => Promise<Answer>,
+  isReadOnly: (error: unknown) => boolean,
+  pool: string,
+): Access<typeof ask> {
+  const remedy = `pass ${pool} to the store instead: it then replaces such connections`;
+  return {
+    async query(text, values) {
+      try {
+        return await ask(text, values);
+      } catch (error) {
+        if (error instanceof Error && isReadOnly(error)) {
+          error.message += `; if this was the primary until a failover, ${remedy}`;
+        }
+        throw error;
+      }
+    },
+    obstacle: () => `if the server has vanished, ${remedy}`,
+  };
+}
+
+/** A query of Knex, which Knex sends once it is awaited. */
+interface KnexQuery<Answer> extends Promise<Answer> {
+  /** Sets a time limit. If it runs out, the pool of Knex replaces the connection. */
+  timeout?(ms: number): Promise<Answer>;
+}
+
+/**
+ * Wraps a query function of the user. If it returns a query of Knex, `limit` applies, in milliseconds. Messages of
+ * errors are cut to the reason: Knex puts the whole statement in front, with its values, one of which may be a token.
+ * Drizzle gives only the statement and its values, and the reason as the cause.
+ */
+export function throughFunction<Value, Answer>(
+  query: (text: string, values: Value[]) => Promise<Answer>,
+  limit: number,
+): typeof query {
+  return async (text, values) => {
+    try {
+      const sent: KnexQuery<Answer> = query(text, values);
+      return await (typeof sent?.timeout === 'function' ? sent.timeout(limit) : sent);
+    } catch (error) {
+      if (error instanceof Error) {
+        const reason = reasonWithout(text, error);
+        // The message of some errors is read-only, such as that of a `fetch` that timed out.
+        if (reason !== error.message) error.message = reason;
+      }
+      throw error;
+    }
+  };
+}
+
+function reasonWithout(statement: string, { message, cause }: Error): string {
+  if (cause !== undefined && message.includes(statement)) return reasonOf(cause);
+  // In Knex, the reason follows the end of the statement, behind its last value.
+  const end = statement.split(/\$\d+|\?/).at(-1);
+  return message.split(`${end} - `).at(-1) ?? '';
+}

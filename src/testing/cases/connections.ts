@@ -1,0 +1,83 @@
+/** Cases about concurrent requests over many connections. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { LockStore } from 'dlock-js';
+import { type Case, eventually, short } from '../fixture.js';
+
+/** The number of concurrent requests for one lock. */
+const requests = 20;
+const rounds = 5;
+const long = 60_000;
+
+function newToken(): string {
+  return randomBytes(16).toString('hex');
+}
+
+/** Requests the lock with many tokens at once, and returns those to which it was granted. */
+async function contend(connections: readonly LockStore[], lock: string): Promise<string[]> {
+  const tokens = Array.from({ length: requests }, newToken);
+  const attempts = await Promise.all(
+    tokens.map((token, index) => at(connections, index).acquire(lock, token, long)),
+  );
+  return tokens.filter((_, index) => attempts[index]?.granted);
+}
+
+function at(connections: readonly LockStore[], index: number): LockStore {
+  return connections[index % connections.length] as LockStore;
+}
+
+async function assertOneWinner(connections: readonly LockStore[], lock: string): Promise<void> {
+  await assertOnly(connections, lock, await contend(connections, lock));
+}
+
+/** Asserts that there is one winner, and that every connection sees it. Then releases the lock. */
+async function assertOnly(
+  connections: readonly LockStore[],
+  lock: string,
+  winners: readonly string[],
+): Promise<void> {
+  assert.equal(winners.length, 1, `${winners.length} of ${requests} were granted ${lock} at once`);
+  const [winner = ''] = winners;
+  for (const connection of connections)
+    assert.equal(await connection.extend(lock, winner, long), true);
+  assert.equal(await at(connections, 0).release(lock, winner), true);
+}
+
+export const connections: Case[] = [
+  {
+    title: 'many ask at once for a lock that nobody has ever held: one is granted',
+    essential: true,
+    async run({ connections, lock }) {
+      for (let round = 0; round < rounds; round++)
+        await assertOneWinner(connections, `${lock} ${round}`);
+    },
+  },
+  {
+    title: 'many ask at once for a lock that was released: one is granted',
+    essential: true,
+    async run({ store, connections, lock }) {
+      const before = newToken();
+      assert.equal((await store.acquire(lock, before, long)).granted, true);
+      assert.equal(await store.release(lock, before), true);
+      for (let round = 0; round < rounds; round++) await assertOneWinner(connections, lock);
+    },
+  },
+  {
+    title: 'many ask at once for a lock whose life has ended: one is granted',
+    essential: true,
+    async run({ store, connections, lock, step }) {
+      const contest = async (name: string) => {
+        assert.equal((await store.acquire(name, newToken(), short)).granted, true);
+        let winners: string[] = [];
+        await delay(short + 2 * (step - 1));
+        await eventually('somebody is granted', async () => {
+          winners = await contend(connections, name);
+          return winners.length > 0;
+        });
+        await assertOnly(connections, name, winners);
+      };
+      await Promise.all(Array.from({ length: rounds }, (_, round) => contest(`${lock} ${round}`)));
+    },
+  },
+];

@@ -1,0 +1,62 @@
+/** Cases about locks that expire. */
+import assert from 'node:assert/strict';
+import { tryAcquire } from 'dlock-js';
+import {
+  assertFree,
+  assertTaken,
+  type Case,
+  short,
+  slack,
+  takeWhenFree,
+  thief,
+} from '../fixture.js';
+
+export const expiry: Case[] = [
+  {
+    title: 'without renewal: free after the ttl, and never before the deadline of the lease',
+    essential: true,
+    async run({ store, other, lock, step }) {
+      const lease = await tryAcquire(store, lock, { ttl: short, renew: false });
+      assert.ok(lease?.held);
+      const start = performance.now();
+      await takeWhenFree(other, lock, thief, ({ granted }) => {
+        if (granted) assert.equal(lease.held, false, 'two held the lock at once');
+      });
+      const life = performance.now() - start;
+      assert.ok(life < short + 3 * step + slack, `it expired after ${life} ms`);
+      await other.release(lock, thief);
+    },
+  },
+  {
+    title: 'released after it expired, while another holds: the other keeps the lock',
+    async run({ store, other, lock }) {
+      const lease = await tryAcquire(store, lock, { ttl: short, renew: false });
+      assert.ok(lease);
+      await takeWhenFree(other, lock, thief);
+      assert.equal(await lease.release(), false);
+      await lease[Symbol.asyncDispose]();
+      await assertTaken(store, lock);
+      assert.equal(await other.extend(lock, thief, 60_000), true);
+      assert.equal(await other.release(lock, thief), true);
+    },
+  },
+  {
+    title: 'an expired lock is nobody’s, also before another takes it: not extended, not released',
+    essential: true,
+    async run({ store, other, lock, step }) {
+      const token = 'a'.repeat(32);
+      const [extended, released, last] = [`${lock} 1`, `${lock} 2`, `${lock} 3`];
+      for (const name of [extended, released]) {
+        assert.equal((await store.acquire(name, token, short)).granted, true);
+      }
+      // Waits for this lock instead of the other two, so that no request touches those after they have expired.
+      const longer = short + Math.max(step, 100);
+      assert.equal((await store.acquire(last, token, longer)).granted, true);
+      await takeWhenFree(other, last, thief);
+      assert.equal(await store.extend(extended, token, 60_000), false, 'it was extended');
+      assert.equal(await store.release(released, token), false, 'it was released');
+      await assertFree(other, extended);
+      assert.equal(await other.release(last, thief), true);
+    },
+  },
+];

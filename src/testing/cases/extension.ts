@@ -1,0 +1,55 @@
+/** Cases about extending a lease. */
+import assert from 'node:assert/strict';
+import { LeaseLostError, tryAcquire } from 'dlock-js';
+import { assertFree, type Case, short, takeWhenFree, thief } from '../fixture.js';
+
+export const extension: Case[] = [
+  {
+    title: 'an extension sets the whole ttl from now, up or down, and adds nothing',
+    essential: true,
+    async run({ store, other, lock, step }) {
+      const life = Math.max(short, 2 * step);
+      const lease = await tryAcquire(store, lock, { ttl: 5_000, renew: false });
+      assert.ok(lease);
+      await lease.extend(60_000);
+      assert.ok(lease.remaining > 50_000 && lease.remaining <= 60_000);
+      await lease.extend();
+      assert.ok(lease.remaining > 50_000 && lease.remaining <= 60_000);
+      await lease.extend(life);
+      assert.ok(lease.remaining <= life);
+      await takeWhenFree(other, lock, thief);
+      assert.equal(lease.held, false);
+      await other.release(lock, thief);
+    },
+  },
+  {
+    title: 'an extension after the expiry fails and creates nothing',
+    essential: true,
+    async run({ store, other, lock }) {
+      const lease = await tryAcquire(store, lock, { ttl: short, renew: false });
+      assert.ok(lease);
+      await takeWhenFree(other, lock, thief);
+      await other.release(lock, thief);
+      await assert.rejects(lease.extend(), LeaseLostError);
+      assert.equal(await store.extend(lock, lease.token, 60_000), false);
+      await assertFree(other, lock);
+    },
+  },
+  {
+    title: 'an extension after a theft fails, and the thief notices nothing',
+    essential: true,
+    async run({ store, other, lock, step }) {
+      const lease = await tryAcquire(store, lock, { ttl: 60_000 });
+      assert.ok(lease);
+      assert.equal(await other.release(lock, lease.token), true);
+      assert.equal((await other.acquire(lock, thief, 20_000)).granted, true);
+      await assert.rejects(lease.extend(), LeaseLostError);
+      assert.equal(lease.held, false);
+      assert.equal(lease.signal.aborted, true);
+      const attempt = await store.acquire(lock, 'a'.repeat(32), 60_000);
+      assert.equal(attempt.granted, false);
+      if (!attempt.granted) assert.ok((attempt.retryAfter ?? 0) <= 20_000 + 3 * step);
+      assert.equal(await other.release(lock, thief), true);
+    },
+  },
+];

@@ -1,0 +1,137 @@
+/** Cases about the order in which waiting processes get the lock, for stores that keep a queue. */
+import assert from 'node:assert/strict';
+import { acquire } from 'dlock-js';
+import { altered, type Case, type Context, short, slack, thief } from '../fixture.js';
+import { first, joinQueue, patience, watchIfNeeded } from './queue.js';
+import { reservations } from './reservations.js';
+
+/** Joins the queue behind four tokens that never ask again, as if their processes had died. */
+async function queueBehindDeadTokens(context: Context) {
+  const { store, other, lock } = context;
+  await watchIfNeeded(context, other);
+  for (const digit of ['1', '2', '3', '4']) {
+    const { granted } = await other.acquire(lock, digit.repeat(32), 60_000, patience);
+    assert.equal(granted, false, 'the lock of the holder has expired too soon');
+  }
+  return joinQueue(context, store);
+}
+
+export const inTurn: Case[] = [
+  {
+    title: 'a lock that was watched before anybody held it is granted to whoever could wait for it',
+    essential: true,
+    async run(context) {
+      const { store, lock } = context;
+      await watchIfNeeded(context, store);
+      assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, true);
+      assert.equal(await store.release(lock, first), true);
+    },
+  },
+  {
+    title: 'those who wait are served in the order in which they began to wait',
+    essential: true,
+    async run(context) {
+      const { store, other, lock } = context;
+      const holder = await acquire(store, lock);
+      const served: number[] = [];
+      const turns: Promise<void>[] = [];
+      for (const index of [0, 1, 2, 3, 4, 5]) {
+        const { waiting } = await joinQueue(context, index % 2 ? store : other);
+        turns.push(
+          waiting.then(async (lease) => {
+            served.push(index);
+            await lease.release();
+          }),
+        );
+      }
+      await holder.release();
+      await Promise.all(turns);
+      assert.deepEqual(served, [0, 1, 2, 3, 4, 5]);
+    },
+  },
+  {
+    title: 'whoever releases and wants the lock again goes behind those who wait',
+    async run(context) {
+      const { store, other, lock } = context;
+      const served: string[] = [];
+      const again = altered(store, {});
+      const holder = await acquire(again, lock);
+      const { waiting } = await joinQueue(context, other);
+      await holder.release();
+      const next = context.meanwhile(async (signal) => {
+        const lease = await acquire(again, lock, { signal });
+        served.push('again');
+        await lease.release();
+      });
+      const lease = await waiting;
+      served.push('waiting');
+      await lease.release();
+      await next;
+      assert.deepEqual(served, ['waiting', 'again']);
+    },
+  },
+  {
+    title: 'whoever leaves gives up its place, and the next is served at once',
+    essential: true,
+    async run(context) {
+      const { store, other, lock } = context;
+      const holder = await acquire(store, lock);
+      const controller = new AbortController();
+      const leaving = await joinQueue(context, other, [controller.signal]);
+      const staying = await joinQueue(context, store);
+      controller.abort(new Error('enough'));
+      await assert.rejects(leaving.waiting, /enough/);
+      await holder.release();
+      const lease = await staying.waiting;
+      assert.equal(await lease.release(), true);
+    },
+  },
+  {
+    title: 'those in front died: whoever is behind them is served soon after a release',
+    async run(context) {
+      const { other, lock } = context;
+      assert.equal((await other.acquire(lock, thief, 60_000)).granted, true);
+      const { waiting } = await queueBehindDeadTokens(context);
+      const start = performance.now();
+      assert.equal(await other.release(lock, thief), true);
+      const lease = await waiting;
+      const waited = performance.now() - start;
+      assert.ok(waited < 2_000 + slack, `${waited} ms`);
+      assert.equal(await lease.release(), true);
+    },
+  },
+  {
+    title:
+      'those in front died with the holder: whoever is behind them is served soon after its life',
+    async run(context) {
+      const { other, lock, step } = context;
+      assert.equal((await other.acquire(lock, thief, short)).granted, true);
+      const start = performance.now();
+      const { waiting } = await queueBehindDeadTokens(context);
+      const lease = await waiting;
+      const waited = performance.now() - start;
+      assert.ok(waited < short + 2_000 + step + slack, `${waited} ms`);
+      assert.equal(await lease.release(), true);
+    },
+  },
+  {
+    title: 'those in front leave: whoever is first now is served when the life of the holder ends',
+    async run(context) {
+      const { store, other, lock, step } = context;
+      assert.equal((await store.acquire(lock, thief, 60_000)).granted, true);
+      const controller = new AbortController();
+      for (const each of [store, other, store, other]) {
+        await joinQueue(context, each, [controller.signal]);
+      }
+      const { waiting } = await joinQueue(context, store);
+      const start = performance.now();
+      assert.equal(await store.extend(lock, thief, short), true);
+      controller.abort(new Error('enough'));
+      const lease = await waiting;
+      const waited = performance.now() - start;
+      assert.ok(waited < short + step + slack, `${waited} ms`);
+      assert.equal(await lease.release(), true);
+    },
+  },
+  ...reservations,
+];

@@ -1,0 +1,56 @@
+/** Helpers for cases about the queue of a store. */
+import assert from 'node:assert/strict';
+import { acquire, type LockStore } from 'dlock-js';
+import { altered, type Context, eventually, thief } from '../fixture.js';
+
+/** How long the store may keep a place for a token that does not ask again, in milliseconds. */
+export const patience = 5_000;
+
+/** The tokens that {@link queueUp} puts into the queue. */
+export const [first, second] = ['1'.repeat(32), '2'.repeat(32)];
+
+/**
+ * Waits for the lock as a separate process would, and resolves once the store has given it a place in the queue.
+ *
+ * @param signals end the wait.
+ */
+export async function joinQueue(
+  { lock, meanwhile }: Context,
+  store: LockStore,
+  signals: AbortSignal[] = [],
+) {
+  let hasPlace = false;
+  // Callers wait together only if they use the same store object, so this one waits alone.
+  const separate = altered(store, {
+    async acquire(...request) {
+      const attempt = await store.acquire(...request);
+      if (!attempt.granted && attempt.placeFor !== undefined) hasPlace = true;
+      return attempt;
+    },
+  });
+  const waiting = meanwhile((ended) =>
+    acquire(separate, lock, { signal: AbortSignal.any([ended, ...signals]) }),
+  );
+  await eventually('it has a place', () => hasPlace);
+  return { waiting };
+}
+
+/** Watches the lock, since a store that wakes waiting tokens may drop a token that it cannot wake. */
+export async function watchIfNeeded({ watch, watchLock }: Context, ...stores: LockStore[]) {
+  for (const store of watch ? stores : []) await watchLock(store);
+}
+
+/** Holds the lock with the token `thief`, and puts `first` and `second` into the queue. */
+export async function queueUp(context: Context) {
+  const { store, other, lock } = context;
+  await watchIfNeeded(context, store, other);
+  assert.equal((await store.acquire(lock, thief, 60_000)).granted, true);
+  for (const [each, token, ahead] of [
+    [store, first, 0],
+    [other, second, 1],
+  ] as const) {
+    const attempt = await each.acquire(lock, token, 60_000, patience);
+    assert.ok(!attempt.granted && Number(attempt.placeFor) >= patience, JSON.stringify(attempt));
+    assert.equal(attempt.ahead, context.watch ? undefined : ahead, 'if it cannot be woken');
+  }
+}

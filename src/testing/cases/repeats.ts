@@ -1,0 +1,53 @@
+/** Cases about repeated requests: they must change nothing, and get the same answer. */
+import assert from 'node:assert/strict';
+import type { LockStore } from 'dlock-js';
+import { type Case, short, slack, takeWhenFree, thief } from '../fixture.js';
+
+const [holder, reader] = ['a'.repeat(32), 'b'.repeat(32)];
+/** A ttl that is clearly longer than `short`, even on a busy machine. */
+const long = 10_000;
+
+type Acquire = (store: LockStore, lock: string, ttl: number) => Promise<{ granted: boolean }>;
+
+const exclusive: Acquire = (store, lock, ttl) => store.acquire(lock, holder, ttl);
+
+/** Shares the lock with any number of holders. */
+const shared: Acquire = async (store, lock, ttl) => {
+  if (!store.acquireShared) throw new Error('This needs a store with acquireShared');
+  return store.acquireShared(lock, reader, ttl, Infinity);
+};
+
+export const repeats: Case[] = [
+  {
+    title: 'asked for again by its holder, with a longer ttl, a lock lapses when it would have',
+    essential: true,
+    async run({ store, other, lock, step }) {
+      const assertExpires = async (name: string, acquire: Acquire): Promise<void> => {
+        const start = performance.now();
+        assert.equal((await acquire(store, name, short)).granted, true);
+        assert.equal((await acquire(store, name, long)).granted, true);
+        assert.equal((await acquire(other, name, long)).granted, true);
+        await takeWhenFree(other, name, thief);
+        const life = performance.now() - start;
+        assert.ok(life < short + 3 * step + slack, `it expired after ${life} ms`);
+        assert.equal(await other.release(name, thief), true);
+      };
+      const sharing = store.acquireShared ? [assertExpires(`${lock}, shared`, shared)] : [];
+      await Promise.all([assertExpires(lock, exclusive), ...sharing]);
+    },
+  },
+  {
+    title: 'an extension that is repeated in the same moment finds the lock ours',
+    essential: true,
+    async run({ store, other, lock }) {
+      assert.equal((await exclusive(store, lock, long)).granted, true);
+      for (let round = 0; round < 5; round++) {
+        // Some databases report the number of changed rows. That is 0 if the new expiry equals the old one.
+        const extensions = [1, 2, 3, 4].map(() => store.extend(lock, holder, long));
+        assert.deepEqual(await Promise.all(extensions), [true, true, true, true]);
+        assert.equal(await other.extend(lock, holder, long), true);
+      }
+      assert.equal(await store.release(lock, holder), true);
+    },
+  },
+];

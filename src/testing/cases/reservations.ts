@@ -1,0 +1,89 @@
+/** Cases about a released lock, which the store reserves for the first token in its queue. */
+import assert from 'node:assert/strict';
+import { setTimeout as delay } from 'node:timers/promises';
+import { assertTaken, type Case, slack, thief } from '../fixture.js';
+import { first, joinQueue, patience, queueUp, second } from './queue.js';
+
+export const reservations: Case[] = [
+  {
+    title:
+      'a released lock is promised: refused to all but the next, whose lease begins when it asks',
+    async run(context) {
+      const { store, other, lock } = context;
+      await queueUp(context);
+      assert.equal(await store.release(lock, thief), true);
+      await assertTaken(other, lock);
+      assert.equal((await other.acquire(lock, second, 60_000, patience)).granted, false);
+      assert.equal(await store.extend(lock, first, 60_000), false, 'a promise is no lease');
+      assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, true);
+      assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, true, 'repeated');
+      assert.equal(await store.release(lock, first), true);
+      assert.equal((await other.acquire(lock, second, 60_000, patience)).granted, true);
+      assert.equal(await other.release(lock, second), true);
+    },
+  },
+  {
+    title: 'a token that asks again keeps its place',
+    essential: true,
+    async run(context) {
+      const { store, other, lock } = context;
+      await queueUp(context);
+      assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, false);
+      assert.equal(await store.release(lock, thief), true);
+      assert.equal((await other.acquire(lock, second, 60_000, patience)).granted, false);
+      assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, true);
+      await store.release(lock, first);
+      assert.equal(await other.release(lock, second), false, 'it had not taken it yet');
+    },
+  },
+  {
+    title: 'a release by a token that waits gives up its place, and the promise to it',
+    essential: true,
+    async run(context) {
+      const { store, other, lock } = context;
+      await queueUp(context);
+      assert.equal(await store.release(lock, first), false);
+      await assertTaken(other, lock);
+      assert.equal(await store.release(lock, thief), true);
+      await assertTaken(store, lock);
+      assert.equal(await other.release(lock, second), false, 'a promise is no lease');
+      assert.equal((await store.acquire(lock, thief, 60_000)).granted, true, 'nobody waits');
+      assert.equal(await store.release(lock, thief), true);
+    },
+  },
+  {
+    title: 'a promise that nobody takes ends soon, and whoever is behind takes the lock',
+    async run(context) {
+      const { store, lock } = context;
+      await queueUp(context);
+      await store.release(lock, second);
+      const { waiting } = await joinQueue(context, store);
+      const start = performance.now();
+      assert.equal(await store.release(lock, thief), true);
+      const lease = await waiting;
+      const waited = performance.now() - start;
+      assert.ok(waited > 500 && waited < 1_000 + slack, `${waited} ms`);
+      assert.equal(await lease.release(), true);
+    },
+  },
+  {
+    title: 'the first behind a promise is always told how long it still lasts, or never',
+    essential: true,
+    async run(context) {
+      const { store, other, lock } = context;
+      await queueUp(context);
+      assert.equal(await store.release(lock, thief), true);
+      const hadRetryAfter = new Set<boolean>();
+      for (;;) {
+        const attempt = await other.acquire(lock, second, 60_000, patience);
+        if (attempt.granted) break;
+        hadRetryAfter.add(attempt.retryAfter !== undefined);
+        const left = attempt.retryAfter ?? 0;
+        // Asks without a pause in the last milliseconds, in which a store might round the time down to 0.
+        await delay(left > 20 ? left / 2 : 0);
+      }
+      assert.equal(hadRetryAfter.size, 1);
+      assert.equal(await other.release(lock, second), true);
+    },
+  },
+];

@@ -1,0 +1,62 @@
+/** Cases about waiting for a lock. */
+import assert from 'node:assert/strict';
+import { setTimeout as delay } from 'node:timers/promises';
+import { AcquireTimeoutError, acquire } from 'dlock-js';
+import { type Case, short, slack, takeWhenFree, thief } from '../fixture.js';
+
+/** Takes the lock as another process would: the waiting callers of this process do not know the holder. */
+async function holdElsewhere(store: Parameters<typeof acquire>[0], lock: string, ttl = 60_000) {
+  assert.equal((await store.acquire(lock, thief, ttl)).granted, true);
+}
+
+export const waiting: Case[] = [
+  {
+    title: 'a free lock is taken at once, a taken one when the other releases',
+    essential: true,
+    async run({ store, other, lock, meanwhile }) {
+      const first = await acquire(store, lock);
+      assert.ok(first.held);
+      await first.release();
+
+      await holdElsewhere(other, lock);
+      const waiting = meanwhile((signal) => acquire(store, lock, { signal }));
+      await delay(50);
+      assert.equal(await other.release(lock, thief), true);
+      const lease = await waiting;
+      assert.ok(lease.held);
+      assert.equal(await lease.release(), true);
+    },
+  },
+  {
+    title: 'a lock that expires without a release is taken then',
+    essential: true,
+    async run({ store, other, lock, step }) {
+      await holdElsewhere(other, lock, short);
+      const start = performance.now();
+      const lease = await acquire(store, lock);
+      const waited = performance.now() - start;
+      assert.ok(waited < short + 2 * step + slack, `${waited} ms`);
+      await lease.release();
+    },
+  },
+  {
+    title: 'a wait ends within its bound, and leaves nothing',
+    async run({ store, other, lock }) {
+      await holdElsewhere(other, lock);
+      // The longer wait gives a slow store enough time for an answer.
+      for (const wait of [0, short]) {
+        const start = performance.now();
+        await assert.rejects(acquire(store, lock, { wait }), (error: Error) => {
+          assert.ok(error instanceof AcquireTimeoutError);
+          assert.ok(error.message.includes(`${wait} ms`));
+          return true;
+        });
+        const waited = performance.now() - start;
+        assert.ok(waited >= wait - 2 && waited < wait + 2 * slack, `${waited} of ${wait} ms`);
+      }
+      await other.release(lock, thief);
+      await takeWhenFree(other, lock, thief);
+      await other.release(lock, thief);
+    },
+  },
+];

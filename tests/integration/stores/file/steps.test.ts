@@ -1,0 +1,54 @@
+/** FileStore with real processes that are stopped or killed between any two calls to the file system. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import { tryAcquire } from 'dlock-js';
+import { FileStore } from 'dlock-js/file';
+import { eventually } from '../../../../src/testing/fixture.js';
+import { temporaryDirectory } from '../../../support/servers/directories.js';
+import { killBefore, runToTheEnd, stopBefore } from './stepped-worker.js';
+
+const root = temporaryDirectory();
+
+const works = ['take', 'share', ...(process.env.DLOCK_ALL_CASES ? ['wait' as const] : [])] as const;
+for (const work of works)
+  describe(`file: between any two calls to the file system, ${work}`, {
+    concurrency: 4,
+  }, async () => {
+    const { calls } = await runToTheEnd(work, join(root, `count-${work}`));
+    assert.ok(Number(calls) >= 10);
+    for (let nth = 0; nth < Number(calls); nth++) {
+      test(`after a crash before call ${nth}, the lock is free when the ttl is over, and the next fence is larger`, async () => {
+        const directory = join(root, `crash-${work}-${nth}`);
+        await killBefore(nth, work, directory);
+        const store = new FileStore(directory);
+        const fences: number[] = [];
+        for (let round = 0; round < 2; round++) {
+          await eventually('the lock comes free', async () => {
+            await using lease = await tryAcquire(store, 'import');
+            if (lease) fences.push(Number(lease.fence));
+            return lease !== null;
+          });
+        }
+        assert.ok(Number(fences[1]) > Number(fences[0]));
+      });
+
+      test(`a process that stops before call ${nth}, until another one holds the lock, does not disturb it`, async () => {
+        const directory = join(root, `stop-${work}-${nth}`);
+        await using worker = await stopBefore(nth, work, directory);
+        const store = new FileStore(directory);
+        let lease = await tryAcquire(store, 'import');
+        await eventually('the lock comes free', async () => {
+          lease ??= await tryAcquire(store, 'import');
+          return lease !== null;
+        });
+        const told = await worker.goOn();
+        // A process deletes files after it has changed the lock, so its answer may be from before the stop.
+        const isTidying = worker.before === 'rm';
+        const knowsNothing = Object.values(told).every((answer) => answer === false);
+        assert.ok(knowsNothing || isTidying, JSON.stringify(told));
+        assert.equal(lease?.held, true);
+        assert.equal(await lease?.release(), true);
+      });
+    }
+  });

@@ -1,0 +1,170 @@
+/** MysqlStore after a failover, after its server has vanished, and while all connections are busy. */
+import assert from 'node:assert/strict';
+import type { Socket } from 'node:net';
+import { after, before, describe, test } from 'node:test';
+import { StoreError, tryAcquire } from 'dlock-js';
+import { MysqlStore, schema } from 'dlock-js/mysql';
+import knex from 'knex';
+import * as mariadb from 'mariadb';
+import * as mysql2 from 'mysql2/promise';
+import { eventually } from '../../../../src/testing/fixture.js';
+import { startProxy } from '../../../support/proxy/proxy.js';
+import { startMysql } from '../../../support/servers.js';
+import { assertComesBack, assertRecovers, startEndpoint } from '../shared/vanishing.js';
+
+/** For pools of two connections. The user has no privilege to write in spite of `read_only`. */
+const address = (port: number) => ({
+  host: '127.0.0.1',
+  port,
+  user: 'app',
+  password: 'secret',
+  database: 'locks',
+  connectionLimit: 2,
+});
+
+const pools = {
+  mysql2(port: number) {
+    const pool = mysql2.createPool(address(port));
+    return { client: pool, [Symbol.asyncDispose]: () => pool.end() };
+  },
+  mariadb(port: number) {
+    const pool = mariadb.createPool(address(port));
+    return { client: pool, [Symbol.asyncDispose]: () => pool.end() };
+  },
+};
+
+function openKnex(port: number) {
+  const { connectionLimit: max, ...connection } = address(port);
+  const builder = knex({ client: 'mysql2', connection, pool: { min: 0, max } });
+  const ask = (text: string, values: unknown[]) => builder.raw(text, values as never);
+  return { ask, [Symbol.asyncDispose]: () => builder.destroy() };
+}
+
+describe('mysql: a failover', { concurrency: true }, () => {
+  let primaries: Awaited<ReturnType<typeof startMysql>>[];
+
+  const as = async (root: string, ...statements: string[]) => {
+    const connection = await mysql2.createConnection(root);
+    for (const statement of statements) await connection.query(statement);
+    await connection.end();
+  };
+
+  before(async () => {
+    primaries = await Promise.all([startMysql(), startMysql()]);
+    for (const { url } of primaries) {
+      await as(
+        url,
+        `CREATE USER app IDENTIFIED BY 'secret'`,
+        'CREATE DATABASE locks',
+        'GRANT ALL ON locks.* TO app',
+        schema('locks.dlock_locks'),
+      );
+    }
+  });
+  after(() => Promise.all(primaries.map((server) => server.stop())));
+
+  const ports = () => primaries.map(({ port }) => port) as [number, number];
+
+  test('when the old primary becomes read-only, pools switch to the new one', async (t) => {
+    const [old, next] = ports();
+    await using endpoint = await startEndpoint(old);
+    const opened = Object.entries(pools).map(([name, open]) => ({ name, ...open(endpoint.port) }));
+    const builder = openKnex(endpoint.port);
+    const single = await mysql2.createConnection(address(endpoint.port));
+    t.after(async () => {
+      single.destroy();
+      for (const each of [builder, ...opened]) await each[Symbol.asyncDispose]();
+    });
+    const kept = {
+      'a function': new MysqlStore(builder.ask),
+      'a connection': new MysqlStore(single),
+    };
+    const stores = opened.map(({ client }) => new MysqlStore(client));
+    for (const store of [...stores, ...Object.values(kept)]) {
+      await Promise.all(['one', 'two'].map((name) => tryAcquire(store, name)));
+    }
+    await as(primaries[0]?.url ?? '', 'SET GLOBAL read_only = ON');
+    endpoint.failOver(next);
+
+    for (const [index, { name }] of opened.entries()) {
+      await t.test(`a pool of ${name} finds the new one`, () =>
+        assertComesBack(stores[index] as MysqlStore, name),
+      );
+    }
+    for (const [name, store] of Object.entries(kept)) {
+      await t.test(`${name}: the error says to pass a pool`, async () => {
+        await assert.rejects(tryAcquire(store, name), (error: StoreError) => {
+          assert.equal((error.cause as { errno?: number }).errno, 1290);
+          assert.match(
+            error.message,
+            /read.only.*; if this was the primary until a failover, pass a pool of/,
+          );
+          return true;
+        });
+      });
+    }
+  });
+
+  for (const [name, open] of Object.entries(pools)) {
+    test(`${name}: after the server has vanished, the pool replaces its dead connections`, async () => {
+      await using proxy = await startProxy(ports()[1]);
+      await using pool = open(proxy.port);
+      await assertRecovers(
+        (options) => new MysqlStore(pool.client, options),
+        () => proxy.silence(),
+      );
+      const root = await mysql2.createConnection(primaries[1]?.url ?? '');
+      const [rows] = await root.query(`SHOW GLOBAL STATUS LIKE 'Com_kill'`);
+      await root.end();
+      const [{ Value: kills }] = rows as [{ Value: string }];
+      assert.equal(
+        kills,
+        '0',
+        'a new server may have given the id of the old connection to another',
+      );
+    });
+
+    test(`${name}: the error says that all connections are busy`, async () => {
+      await using pool = open(ports()[1]);
+      const store = new MysqlStore(pool.client, { timeout: 300 });
+      const taken = await Promise.all([pool.client.getConnection(), pool.client.getConnection()]);
+      await assert.rejects(tryAcquire(store, 'busy'), {
+        name: 'StoreError',
+        message: /: no answer within 300 ms; all connections of the pool are busy$/,
+      });
+      for (const connection of taken) await connection.release();
+    });
+  }
+
+  test('mysql2: a connection to a server that has vanished does not keep the process alive', async () => {
+    await using proxy = await startProxy(ports()[1]);
+    await using pool = pools.mysql2(proxy.port);
+    const sockets: Socket[] = [];
+    pool.client.on('connection', (connection) => {
+      sockets.push((connection as never as { stream: Socket }).stream);
+    });
+    const store = new MysqlStore(pool.client, { timeout: 500 });
+    await (await tryAcquire(store, 'alive'))?.release();
+    await store.settled();
+    proxy.silence();
+    await assert.rejects(tryAcquire(store, 'alive'), StoreError);
+    await eventually('its socket is closed', () => sockets.some((socket) => socket.destroyed));
+  });
+
+  test('Knex: after the server has vanished, the pool replaces its dead connections', async () => {
+    await using proxy = await startProxy(ports()[1]);
+    await using builder = openKnex(proxy.port);
+    await assertRecovers(
+      (options) => new MysqlStore(builder.ask, options),
+      () => proxy.silence(),
+    );
+  });
+
+  test('another query function: after the server has vanished, the error suggests a pool', async () => {
+    const store = new MysqlStore(() => new Promise(() => {}), { timeout: 100 });
+    await assert.rejects(tryAcquire(store, 'vanished'), {
+      message:
+        /: no answer within 100 ms; if the server has vanished, pass a pool of mysql2\/promise or mariadb/,
+    });
+  });
+});

@@ -1,0 +1,154 @@
+/** PostgresStore with PGlite, a PostgreSQL in this process, and with clients that are mocks. */
+import assert from 'node:assert/strict';
+import { after, describe, test } from 'node:test';
+import { PGlite } from '@electric-sql/pglite';
+import { PostgresStore, schema } from 'dlock-js/postgres';
+import { RedisStore } from 'dlock-js/redis';
+import createKnex from 'knex';
+import { Client, Pool } from 'pg';
+import { createClient } from 'redis';
+import { eventually } from '../../../../src/testing/fixture.js';
+import { testStore } from '../../../../src/testing/index.js';
+
+const database = await PGlite.create();
+after(() => database.close());
+await database.query(schema());
+
+const slow = 'PGlite blocks the event loop of this process, and so delays its timers';
+
+testStore({
+  name: 'PostgresStore, PGlite',
+  skip: {
+    'without renewal: free after the ttl, and never before the deadline of the lease': slow,
+    'the lock is taken away behind our back: told at the next renewal': slow,
+    'a lock that expires without a release is taken then': slow,
+    'asked for again by its holder, with a longer ttl, a lock lapses when it would have': slow,
+  },
+  cases: 'essential',
+  queue: true,
+  sharing: true,
+  create: () => ({ store: new PostgresStore(database), other: new PostgresStore(database) }),
+});
+
+describe('the client of a PostgresStore', () => {
+  const wrong: Record<string, unknown> = {
+    'a URL': 'postgres://localhost',
+    'an object that only has `query`': { query: () => {} },
+    'a client of redis': createClient(),
+    'an instance of Knex': createKnex({ client: 'pg' }),
+  };
+  for (const [what, client] of Object.entries(wrong)) {
+    test(`must not be ${what}: the TypeError lists the supported clients`, () => {
+      assert.throws(() => new PostgresStore(client as never), {
+        name: 'TypeError',
+        message: /PostgresStore needs a client of pg, postgres or PGlite, or a function/,
+      });
+    });
+  }
+
+  test('is refused by other stores, which name PostgresStore', () => {
+    const message = /RedisStore needs .* not a client of pg, which PostgresStore takes/;
+    for (const client of [new Pool(), new Client()]) {
+      assert.throws(() => new RedisStore(client as never), { name: 'TypeError', message });
+    }
+  });
+
+  test('tells whether it is connected, if it is a Client of pg', () => {
+    assert.equal(new PostgresStore(new Client()).connected, false);
+    assert.equal(new PostgresStore(new Pool()).connected, undefined);
+  });
+
+  test('may be a function with methods, such as that of Neon', async () => {
+    const rows = [{ token: 't', fence: 42, life: 1_000 }];
+    const sql = Object.assign(async () => rows, {
+      query() {},
+      unsafe() {},
+      transaction() {},
+    });
+    const attempt = await new PostgresStore(sql).acquire('a', 't', 1_000);
+    assert.deepEqual(attempt, { granted: true, fence: 42 });
+  });
+
+  test('must return rows: the error says so', async () => {
+    const store = new PostgresStore(async () => ({ result: [] }) as never);
+    await assert.rejects(store.acquire('a', 't', 1_000), {
+      message: /^the query returned no rows but \[object Object\]: it must resolve to the rows/,
+    });
+  });
+
+  test('causes an error if it returns unexpected results, neither a grant nor a refusal', async () => {
+    const answers: unknown[] = [
+      undefined,
+      1,
+      {},
+      [1],
+      [],
+      [{}],
+      [{ token: 't', fence: 'x', life: 1 }],
+    ];
+    for (const answer of answers) {
+      const store = new PostgresStore(async () => answer as never);
+      await assert.rejects(store.acquire('a', 't', 1_000), TypeError, JSON.stringify(answer));
+      await assert.rejects(store.extend('a', 't', 1_000), TypeError, JSON.stringify(answer));
+    }
+  });
+
+  test('may wrap serialization failures and deadlocks: the store still repeats the statement', async () => {
+    const row = { token: 't', fence: '42', life: '1000' };
+    for (const error of [
+      { code: '40001' },
+      { code: 'P2010', meta: { code: '40P01' } },
+      { cause: { code: '40001' } },
+    ]) {
+      let failures = 3;
+      const store = new PostgresStore(async () => {
+        if (failures-- > 0) throw Object.assign(new Error('undone'), error);
+        return [row];
+      });
+      assert.deepEqual(await store.acquire('a', 't', 1_000), { granted: true, fence: 42 });
+    }
+    let times = 0;
+    const hopeless = new PostgresStore(async () => {
+      times += 1;
+      throw Object.assign(new Error('undone'), { code: '40001' });
+    });
+    await assert.rejects(hopeless.acquire('a', 't', 1_000), /undone/);
+    assert.equal(times, 50);
+  });
+});
+
+for (const table of ['Locks', 'order', 'app.Locks', '_1']) {
+  test(`with the table name ${table}, watchers are notified, and the store stops listening after them`, async () => {
+    await database.exec('CREATE SCHEMA IF NOT EXISTS app');
+    await database.query(schema(table));
+    const store = new PostgresStore(database, { table });
+    assert.equal((await store.acquire('import', 'ours', 60_000)).granted, true);
+    let wakes = 0;
+    const watch = await store.watch('import', () => {
+      wakes += 1;
+    });
+    assert.equal(await store.release('import', 'ours'), true);
+    await eventually('it is woken', () => wakes > 0);
+    await watch[Symbol.asyncDispose]();
+    await eventually('nothing listens', async () => {
+      const { rows } = await database.query('SELECT pg_listening_channels()');
+      return rows.length === 0;
+    });
+  });
+}
+
+test('invalid options of PostgresStore and schema() are refused', () => {
+  const options = [
+    { table: 'a"b' },
+    { table: 'a.b.c' },
+    { table: '' },
+    { table: 1 },
+    { tables: 'x' },
+    { prefix: '\0' },
+  ];
+  for (const each of options) {
+    assert.throws(() => new PostgresStore(database, each as never), /PostgresStore/);
+  }
+  assert.throws(() => schema('a; DROP TABLE b'), RangeError);
+  assert.match(schema('app.Locks'), /^CREATE TABLE "app"\."Locks" \(/);
+});

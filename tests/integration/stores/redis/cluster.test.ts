@@ -1,0 +1,435 @@
+/** RedisStore, IoredisStore and GlideStore on a real Redis Cluster: three masters, three replicas. */
+import assert from 'node:assert/strict';
+import { after, describe, test } from 'node:test';
+import { GlideClusterClient } from '@valkey/valkey-glide';
+import { acquire, type LockStore, StoreError, settled, tryAcquire } from 'dlock-js';
+import { IoredisStore } from 'dlock-js/ioredis';
+import { RedisStore } from 'dlock-js/redis';
+import { GlideStore } from 'dlock-js/valkey-glide';
+import { Cluster, Redis } from 'ioredis';
+import { Cluster as Cluster5 } from 'ioredis5';
+import { Cluster as ValkeyCluster } from 'iovalkey';
+import { BasicPooledClientSideCache, createCluster, RESP_TYPES } from 'redis';
+import { createCluster as createCluster4 } from 'redis4';
+import { createCluster as createCluster5 } from 'redis5';
+import { eventually, isFree, slack, thief } from '../../../../src/testing/fixture.js';
+import { testStore } from '../../../../src/testing/index.js';
+import { randomNames } from '../../../support/random-names.js';
+import { documentedRights } from '../../../support/rights.js';
+import { startCluster } from '../../../support/servers/cluster.js';
+import { ask } from '../../../support/servers/ports.js';
+
+const servers = await startCluster();
+after(() => servers.stop());
+const nodes = servers.nodes.map(({ port }) => ({ host: '127.0.0.1', port }));
+const rootNodes = [{ url: servers.url }];
+
+const numbersAsStrings = { [RESP_TYPES.NUMBER]: String };
+
+async function nodeRedis() {
+  const client = createCluster({ rootNodes });
+  client.on('error', () => {});
+  await client.connect();
+  return { store: new RedisStore(client), client, close: () => client.destroy() };
+}
+
+/** This version modifies `rootNodes`, so it gets a copy. */
+async function nodeRedis4() {
+  const client = createCluster4({ rootNodes: [{ url: servers.url }] });
+  client.on('error', () => {});
+  await client.connect();
+  return { store: new RedisStore(client), client, close: () => client.disconnect() };
+}
+
+async function nodeRedis5() {
+  const client = createCluster5({ rootNodes });
+  client.on('error', () => {});
+  await client.connect();
+  return { store: new RedisStore(client), client, close: () => client.destroy() };
+}
+
+async function ioredis() {
+  const client = new Cluster(nodes);
+  return { store: new IoredisStore(client), client, close: () => client.disconnect() };
+}
+
+async function ioredis5() {
+  const client = new Cluster5(nodes);
+  return { store: new IoredisStore(client), client, close: () => client.disconnect() };
+}
+
+async function iovalkey() {
+  const client = new ValkeyCluster(nodes);
+  return { store: new IoredisStore(client), close: () => client.disconnect() };
+}
+
+async function glide() {
+  const open = () => GlideClusterClient.createClient({ addresses: nodes });
+  const [client, listener] = await Promise.all([open(), open()]);
+  const close = () => {
+    client.close();
+    listener.close();
+  };
+  return { store: new GlideStore(client, { listener }), close };
+}
+
+/** The same clients, set to return numbers as strings. */
+const inStrings: Record<string, Open> = {
+  async 'node-redis 6'() {
+    const client = createCluster({ rootNodes, commandOptions: { typeMapping: numbersAsStrings } });
+    client.on('error', () => {});
+    await client.connect();
+    return { store: new RedisStore(client), close: () => client.destroy() };
+  },
+  async 'node-redis 5'() {
+    const client = createCluster5({ rootNodes, commandOptions: { typeMapping: numbersAsStrings } });
+    client.on('error', () => {});
+    await client.connect();
+    return { store: new RedisStore(client), close: () => client.destroy() };
+  },
+  async 'ioredis 6'() {
+    const client = new Cluster(nodes, { redisOptions: { stringNumbers: true } });
+    return { store: new IoredisStore(client), close: () => client.disconnect() };
+  },
+  async 'ioredis 5'() {
+    const client = new Cluster5(nodes, { redisOptions: { stringNumbers: true } });
+    return { store: new IoredisStore(client), close: () => client.disconnect() };
+  },
+};
+
+type Open = () => Promise<{ store: LockStore; close(): unknown }>;
+
+function testCluster(name: string, open: Open, skip: Record<string, string> = {}): void {
+  testStore({
+    name,
+    queue: true,
+    sharing: true,
+    skip,
+    cases: 'essential',
+    async create() {
+      const [one, two] = [await open(), await open()];
+      const close = async () => {
+        await one.close();
+        await two.close();
+      };
+      return { store: one.store, other: two.store, close };
+    },
+  });
+}
+
+const clients: Record<string, Open> = {
+  'RedisStore, a cluster of node-redis 6': nodeRedis,
+  'IoredisStore, a Cluster of ioredis 6': ioredis,
+  'IoredisStore, a Cluster of iovalkey': iovalkey,
+  'GlideStore, a GlideClusterClient': glide,
+};
+for (const [name, open] of Object.entries(clients)) testCluster(name, open);
+testCluster('RedisStore, a cluster of node-redis 4', nodeRedis4, {
+  'any text is a name, and different texts are different locks':
+    'fails for names with {} before another {, which has a test of its own',
+});
+
+/** How many MOVED errors all nodes have sent. */
+async function redirections(): Promise<number> {
+  const answers = nodes.map(({ port }) => ask(port, 'INFO errorstats'));
+  const counts = (await Promise.all(answers)).map(
+    (answer) => /^errorstat_MOVED:count=(\d+)/m.exec(answer ?? '')?.[1] ?? 0,
+  );
+  return counts.reduce<number>((sum, count) => sum + Number(count), 0);
+}
+
+/** How many connections subscribe to a channel, on all nodes together. */
+async function listeners(channel: string): Promise<number> {
+  const answers = nodes.map(({ port }) => ask(port, `PUBSUB NUMSUB "${channel}"`));
+  const counts = (await Promise.all(answers)).map((answer) => /:(\d+)\s*$/.exec(answer ?? '')?.[1]);
+  return counts.reduce((sum, count) => sum + Number(count), 0);
+}
+
+/** Starts to move the slot of a key from its master to another one. */
+async function moveSlotOf(key: string) {
+  const clients = nodes.map((node) => new Redis(node));
+  const [any] = clients as [Redis];
+  const slot = await any.cluster('KEYSLOT', key);
+  const ids = await Promise.all(clients.map((client) => client.cluster('MYID')));
+  const ranges = await any.cluster('SLOTS');
+  const masters = ranges.map(([from, to, master]) => {
+    const id = `${master?.[2]}`;
+    const client = clients[ids.indexOf(id)] as Redis;
+    return { client, id, isOwner: Number(from) <= slot && slot <= Number(to) };
+  });
+  const from = masters.find(({ isOwner }) => isOwner);
+  const to = masters.find(({ isOwner }) => !isOwner);
+  assert.ok(from && to);
+  await to.client.cluster('SETSLOT', slot, 'IMPORTING', from.id);
+  await from.client.cluster('SETSLOT', slot, 'MIGRATING', to.id);
+  const end = async () => {
+    for (const { client } of [from, to]) await client.cluster('SETSLOT', slot, 'STABLE');
+  };
+  /** How many TRYAGAIN errors all nodes have sent since the start. */
+  const refusals = async () => {
+    const stats = await Promise.all(clients.map((client) => client.info('errorstats')));
+    const counts = stats.map((text) => /^errorstat_TRYAGAIN:count=(\d+)/m.exec(text)?.[1] ?? 0);
+    return counts.reduce<number>((sum, count) => sum + Number(count), 0) - before;
+  };
+  let before = 0;
+  before = await refusals();
+  return {
+    end,
+    refusals,
+    async [Symbol.asyncDispose]() {
+      await end();
+      for (const client of clients) client.disconnect();
+    },
+  };
+}
+
+describe('cluster', () => {
+  const braces = [
+    '{',
+    '}',
+    '{}',
+    '{}x',
+    '}{',
+    '{a}',
+    'x{a}y',
+    '{}{a}',
+    'a}b',
+    '{{a}}',
+    '{é}',
+    'é🔒',
+  ];
+  const names = [...new Set([...braces, ...randomNames(100)])];
+
+  for (const [name, open] of Object.entries(clients)) {
+    test(`${name}: lock and fence are in the same slot, whatever the name`, async (t) => {
+      const { store, close } = await open();
+      t.after(close);
+      const leases = await Promise.all(names.map((each) => tryAcquire(store, each)));
+      for (const [index, lease] of leases.entries()) {
+        assert.ok(Number(lease?.fence) > 0, JSON.stringify(names[index]));
+      }
+      assert.ok((await Promise.all(leases.map((lease) => lease?.release()))).every(Boolean));
+    });
+  }
+
+  test('a release wakes a waiting process, whichever nodes and clients the two processes use', async (t) => {
+    const all = [await nodeRedis(), await nodeRedis4(), await ioredis()];
+    for (const { close } of all) t.after(close);
+    const stores: LockStore[] = all.map(({ store }) => store);
+    const pairs = stores.flatMap((holder) => stores.map((waiter) => [holder, waiter] as const));
+    for (const [index, [holder, waiter]] of pairs.entries()) {
+      const lock = `woken ${index}`;
+      await holder.acquire(lock, thief, 60_000);
+      const waiting = acquire(waiter, lock);
+      await eventually('it subscribes', async () => (await listeners(`dlock:${lock}`)) === 1);
+      await holder.release(lock, thief);
+      const start = performance.now();
+      await (await waiting).release();
+      const waited = performance.now() - start;
+      assert.ok(waited < slack, `${waited} ms`);
+      await eventually('nobody listens', async () => (await listeners(`dlock:${lock}`)) === 0);
+    }
+  });
+
+  test('a key prefix of the client, which puts lock and fence in different slots, is an error and leaves no lock', async (t) => {
+    const client = createCluster({ rootNodes, keyPrefix: 'tenant:' });
+    t.after(() => client.destroy());
+    await client.connect();
+    const attempt = tryAcquire(new RedisStore(client), 'import');
+    await assert.rejects(attempt, (error: Error) => {
+      assert.ok(error instanceof StoreError);
+      assert.match(error.message, /CROSSSLOT/);
+      return true;
+    });
+    assert.equal(await client.exists('dlock:import'), 0);
+    assert.throws(() => new IoredisStore(new Cluster([], { lazyConnect: true, keyPrefix: 'x:' })), {
+      name: 'RangeError',
+      message: /"x:"/,
+    });
+  });
+
+  test('a user needs only the documented rights', async (t) => {
+    const admins = nodes.map(({ port }) => new Redis(port));
+    t.after(() => admins.forEach((admin) => void admin.disconnect()));
+    for (const right of await documentedRights()) {
+      for (const admin of admins) await admin.call('ACL', ...right);
+    }
+    const user = { username: 'dlock', password: 'secret' };
+    const nodeRedis = createCluster({ rootNodes, defaults: user });
+    t.after(() => nodeRedis.destroy());
+    await nodeRedis.connect();
+    const ioredis = new Cluster(nodes, { redisOptions: user });
+    t.after(() => ioredis.disconnect());
+    const [one, two] = [new RedisStore(nodeRedis), new IoredisStore(ioredis)];
+    for (const [holder, waiter] of [
+      [one, two],
+      [two, one],
+    ] as const) {
+      const first = await acquire(holder, 'rights');
+      await first.extend();
+      const waiting = acquire(waiter, 'rights');
+      await eventually('it subscribes', async () => {
+        const counts = admins.map((admin) => admin.pubsub('CHANNELS', 'dlock:rights'));
+        return (await Promise.all(counts)).flat().length === 1;
+      });
+      assert.equal(await first.release(), true);
+      assert.equal(await (await waiting).release(), true);
+    }
+    // Both clients try to name their connections and to identify themselves, and continue if that is denied.
+    const logs = await Promise.all(admins.map((admin) => admin.call('ACL', 'LOG')));
+    const denied = (logs.flat() as string[][]).map((entry) => entry[entry.indexOf('object') + 1]);
+    assert.deepEqual(
+      denied.filter((object) => !/^client\|set(name|info)$/.test(object ?? '')),
+      [],
+    );
+  });
+
+  const pipelining = { 'ioredis 6': Cluster, 'ioredis 5': Cluster5, iovalkey: ValkeyCluster };
+  for (const [name, Client] of Object.entries(pipelining)) {
+    test(`${name} with enableAutoPipelining: requests of the same tick go to the right nodes`, async (t) => {
+      const client = new (Client as typeof Cluster)(nodes, { enableAutoPipelining: true });
+      t.after(() => client.disconnect());
+      const store = new IoredisStore(client);
+      const locks = Array.from({ length: 20 }, (_, index) => `pipelined by ${name} ${index}`);
+      const leases = await Promise.all(locks.map((lock) => tryAcquire(store, lock)));
+      assert.ok(leases.every((lease) => lease?.held));
+      await Promise.all(leases.map((lease) => lease?.extend()));
+      const released = await Promise.all(leases.map((lease) => lease?.release()));
+      assert.ok(released.every((each) => each === true));
+    });
+  }
+
+  for (const [name, open] of Object.entries(inStrings)) {
+    test(`${name} set to return numbers as strings: every operation works`, async (t) => {
+      const { store, close } = await open();
+      t.after(close);
+      await using lease = await tryAcquire(store, 'strings');
+      assert.ok(Number.isSafeInteger(lease?.fence));
+      assert.equal(await tryAcquire(store, 'strings'), null);
+      await lease?.extend();
+      assert.equal(await lease?.release(), true);
+    });
+  }
+
+  test('a client that is connected to a single node extends leases in different slots', async (t) => {
+    const client = new Redis(servers.url);
+    t.after(() => client.disconnect());
+    const store = new IoredisStore(client);
+    const names: string[] = [];
+    for (let index = 0; names.length < 4; index++) {
+      // Two of three names belong to other nodes. The client does not follow the redirection, and fails.
+      const attempt = await store.acquire(`${index}`, thief, 60_000).catch(() => undefined);
+      if (attempt?.granted) names.push(`${index}`);
+    }
+    const extended = await Promise.all(names.map((name) => store.extend(name, thief, 60_000)));
+    assert.deepEqual(extended, [true, true, true, true]);
+  });
+
+  // ioredis itself retries 16 times, and then throws an error of its own.
+  const moving = [
+    ['node-redis', nodeRedis, 1],
+    ['ioredis', ioredis, 20],
+  ] as const;
+  for (const [name, open, refusals] of moving) {
+    test(`${name}: while a slot moves, its leases can be renewed, and requests with several keys are retried`, async (t) => {
+      const { store, close } = await open();
+      t.after(close);
+      const key = `moving by ${name}`;
+      const lease = await tryAcquire(store, key);
+      await using move = await moveSlotOf(`dlock:${key}`);
+      await lease?.extend();
+      const attempt = tryAcquire(store, `{dlock:${key}}`);
+      await eventually(
+        'the nodes answer TRYAGAIN',
+        async () => (await move.refusals()) >= refusals,
+      );
+      await move.end();
+      assert.ok(await attempt);
+    });
+  }
+
+  test('waiting for a lock does not clear the client-side cache', async (t) => {
+    const clientSideCache = new BasicPooledClientSideCache();
+    const client = createCluster({ rootNodes, RESP: 3, clientSideCache });
+    client.on('error', () => {});
+    await client.connect();
+    t.after(() => client.destroy());
+    const { store: holder, close } = await ioredis();
+    t.after(close);
+    await client.set('cached', 'value');
+    assert.equal(await client.get('cached'), 'value');
+    assert.equal(clientSideCache.size(), 1);
+    await holder.acquire('cached', thief, 60_000);
+    const waiting = acquire(new RedisStore(client), 'cached');
+    await eventually('the store subscribes', async () => (await listeners('dlock:cached')) === 1);
+    await holder.release('cached', thief);
+    await (await waiting).release();
+    await eventually('the store unsubscribes', async () => (await listeners('dlock:cached')) === 0);
+    assert.equal(clientSideCache.size(), 1);
+    assert.equal(await client.get('cached'), 'value');
+    assert.equal(clientSideCache.stats().hitCount, 1);
+  });
+
+  test('all clients, including older versions, exclude each other, and need no redirections', async (t) => {
+    const stores: LockStore[] = [];
+    for (const open of [nodeRedis, nodeRedis5, nodeRedis4, ioredis, ioredis5]) {
+      const { store, close } = await open();
+      t.after(close);
+      stores.push(store);
+    }
+    const before = await redirections();
+    for (const store of stores) {
+      for (const name of ['one', 'two', 'three', 'four', 'five']) {
+        await using lease = await tryAcquire(store, name);
+        await lease?.extend();
+        for (const other of stores) assert.equal(await tryAcquire(other, name), null);
+        assert.equal(await lease?.release(), true);
+      }
+    }
+    assert.equal(await redirections(), before);
+  });
+
+  test('node-redis 4 and 5 fail for names with {} before another {, since they ask the wrong node', async (t) => {
+    for (const open of [nodeRedis4, nodeRedis5]) {
+      const { store, close } = await open();
+      // A client that is closed while it follows a redirection would connect to all nodes, and leak.
+      t.after(async () => {
+        await settled(store);
+        await close();
+      });
+      const before = await redirections();
+      const attempt = tryAcquire(store, '{}{a}', { ttl: 1_000 });
+      await assert.rejects(attempt, { name: 'StoreError', message: /MOVED/ });
+      assert.ok((await redirections()) > before, 'the nodes have sent redirections');
+      await using lease = await tryAcquire(store, '{}a');
+      assert.ok(lease);
+    }
+  });
+
+  test('after a failover, leases can be renewed and locks can be taken', async (t) => {
+    const stores: Record<string, LockStore> = {};
+    const all = { ...clients, nodeRedis4, nodeRedis5, ioredis5 };
+    for (const [name, open] of Object.entries(all)) {
+      const { store, close } = await open();
+      t.after(close);
+      stores[name] = store;
+    }
+    const opened = Object.entries(stores);
+    const leases = await Promise.all(opened.map(([name, store]) => tryAcquire(store, name)));
+    const replicas = nodes.map((node) => new Redis(node));
+    t.after(() => replicas.forEach((replica) => void replica.disconnect()));
+    const roles = () => Promise.all(replicas.map(async (each) => String((await each.role())[0])));
+    const before = await roles();
+    const wereReplicas = replicas.filter((_, index) => before[index] === 'slave');
+    for (const replica of wereReplicas) await replica.cluster('FAILOVER');
+    await eventually('all replicas have become masters', async () => {
+      const now = await roles();
+      return now.every((role, index) => role !== before[index]);
+    });
+    for (const [index, [name, store]] of opened.entries()) {
+      await leases[index]?.extend();
+      assert.equal(await leases[index]?.release(), true, name);
+      await eventually(`${name} finds the new masters`, () => isFree(store, name));
+    }
+  });
+});

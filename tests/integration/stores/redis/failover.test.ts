@@ -1,0 +1,192 @@
+/**
+ * Failovers after which a client is still connected to the old master. That server is now a replica and refuses writes,
+ * so the store makes the client reconnect.
+ */
+import assert from 'node:assert/strict';
+import { after, describe, test } from 'node:test';
+import { acquire, type LockStore, tryAcquire } from 'dlock-js';
+import { IoredisStore } from 'dlock-js/ioredis';
+import { RedisStore } from 'dlock-js/redis';
+import { Redis } from 'ioredis';
+import { createClient, createClientPool } from 'redis';
+import { eventually } from '../../../../src/testing/fixture.js';
+import { type Connect, clients, connected, type OpeningClient } from '../../../support/clients.js';
+import { startRedis } from '../../../support/servers.js';
+import { startEndpoint } from '../shared/vanishing.js';
+
+const admins = new Map<number, Redis>();
+after(() => {
+  for (const admin of admins.values()) admin.disconnect();
+});
+
+async function command(port: number, name: string, ...words: string[]): Promise<unknown> {
+  const admin = admins.get(port) ?? new Redis(port).on('error', () => {});
+  admins.set(port, admin);
+  return admin.call(name, ...words);
+}
+
+/** Starts a master and a replica behind one address, which leads to the master. `failOver` exchanges their roles. */
+async function startPair() {
+  const [old, next] = [await startRedis(), await startRedis()];
+  const endpoint = await startEndpoint(old.port);
+  const follow = (one: number, other: number) => command(one, 'REPLICAOF', '127.0.0.1', `${other}`);
+  await follow(next.port, old.port);
+  const info = () => command(next.port, 'INFO', 'replication');
+  await eventually('the replica is connected', async () =>
+    /link_status:up/.test(`${await info()}`),
+  );
+  return {
+    url: `redis://127.0.0.1:${endpoint.port}`,
+    oldPort: old.port,
+    port: next.port,
+    async failOver() {
+      const position = /master_repl_offset:(\d+)/;
+      const written = position.exec(`${await command(old.port, 'INFO', 'replication')}`)?.[1];
+      await eventually('the replica is up to date', async () => {
+        return Number(position.exec(`${await info()}`)?.[1]) >= Number(written);
+      });
+      await command(next.port, 'REPLICAOF', 'NO', 'ONE');
+      endpoint.failOver(next.port);
+      await follow(old.port, next.port);
+    },
+    async [Symbol.asyncDispose]() {
+      await endpoint[Symbol.asyncDispose]();
+      await Promise.all([old.stop(), next.stop()]);
+    },
+  };
+}
+
+const { 'memcache-client': _, ...toRedis } = clients;
+const all: Record<string, Connect> = {
+  ...Object.fromEntries(
+    Object.entries(toRedis).map(([name, open]) => {
+      const connect = (url: string) => connected<OpeningClient>(open(url));
+      return [name, connect as Connect];
+    }),
+  ),
+  async 'a pool of node-redis 6'(url) {
+    const client = createClientPool({ url }, { minimum: 3 }).on('error', () => {});
+    await client.connect();
+    return {
+      client,
+      createStore: (options) => new RedisStore(client, options),
+      close: () => client.close(),
+      [Symbol.asyncDispose]: async () => client.destroy(),
+    };
+  },
+};
+/** Clients whose subscriptions use another address than their requests, or which have no subscriptions. */
+const subscribeElsewhere = ['glide', 'a pool of node-redis 6'];
+
+describe('the old master becomes a replica', { concurrency: 4 }, () => {
+  for (const [name, connect] of Object.entries(all)) {
+    test(`${name}: leases can be renewed, locks can be taken, and a waiting caller gets its lock`, async () => {
+      await using pair = await startPair();
+      await using client = await connect(pair.url);
+      const [store, other] = [1, 2].map(() => client.createStore({ timeout: 30_000 }));
+      assert.ok(store && other);
+      const lease = await acquire(store, 'held', { ttl: 120_000 });
+      const waiting = acquire(other, 'held');
+      await pair.failOver();
+      const taken = await Promise.all([store, other].map((each, i) => tryAcquire(each, `${i}`)));
+      for (const each of taken) assert.equal(await each?.release(), true);
+      await lease.extend();
+      if (!subscribeElsewhere.includes(name)) {
+        await eventually('the store subscribes at the new master', async () => {
+          const answer = await command(pair.port, 'PUBSUB', 'NUMSUB', 'dlock:held');
+          return (answer as [string, number])[1] === 1;
+        });
+      }
+      assert.equal(await lease.release(), true);
+      assert.equal(await (await waiting).release(), true);
+    });
+  }
+
+  for (const [name, connect] of Object.entries(all)) {
+    if (subscribeElsewhere.includes(name)) continue;
+    test(`${name}: a store whose client another store has reconnected subscribes at the new master`, async () => {
+      await using pair = await startPair();
+      await using client = await connect(pair.url);
+      const [store, other] = [1, 2].map(() => client.createStore({ timeout: 30_000 }));
+      assert.ok(store && other);
+      const subscribers = async (port: number) =>
+        ((await command(port, 'PUBSUB', 'NUMSUB', 'dlock:held')) as [string, number])[1];
+      const lease = await acquire(store, 'held', { ttl: 120_000 });
+      const waiting = acquire(other, 'held');
+      await eventually('the store subscribes', async () => (await subscribers(pair.oldPort)) === 1);
+      await pair.failOver();
+      await (await tryAcquire(store, 'another'))?.release();
+      await eventually('it moves', async () => (await subscribers(pair.port)) === 1);
+      assert.equal(await subscribers(pair.oldPort), 0);
+      assert.equal(await lease.release(), true);
+      assert.equal(await (await waiting).release(), true);
+    });
+  }
+
+  test('other commands of the same client are answered', async () => {
+    await using pair = await startPair();
+    const nodeRedis = await createClient({ url: pair.url })
+      .on('error', () => {})
+      .connect();
+    after(() => nodeRedis.destroy());
+    const ioredis = new Redis(pair.url).on('error', () => {});
+    after(() => ioredis.disconnect());
+    await nodeRedis.set('key', 'value');
+    await ioredis.get('key');
+    await pair.failOver();
+    const stores: [LockStore, { get(key: string): Promise<unknown> }][] = [
+      [new RedisStore(nodeRedis), nodeRedis],
+      [new IoredisStore(ioredis), ioredis],
+    ];
+    for (const [store, client] of stores) {
+      const attempt = tryAcquire(store, 'import');
+      const answers = await Promise.all(Array.from({ length: 100 }, () => client.get('key')));
+      assert.ok(answers.every((answer) => answer === 'value'));
+      await (await attempt)?.release();
+    }
+  });
+
+  test('a client that cannot reconnect keeps its connection, and the error says why', async () => {
+    await using pair = await startPair();
+    const { url } = pair;
+    const silent = await createClient({ url }).connect();
+    const strategy = { socket: { reconnectStrategy: false as const } };
+    const final = await createClient({ url, ...strategy })
+      .on('error', () => {})
+      .connect();
+    const ioredis = new Redis(url, { retryStrategy: null as never });
+    // Closed before the servers stop: a client without a listener for errors would crash this process.
+    await using _ = {
+      async [Symbol.asyncDispose]() {
+        for (const client of [silent, final]) client.destroy();
+        ioredis.disconnect();
+      },
+    };
+    await ioredis.get('key');
+    await pair.failOver();
+    for (const store of [new RedisStore(silent), new RedisStore(final)]) {
+      await assert.rejects(tryAcquire(store, 'import'), /needs a reconnectStrategy and a listener/);
+    }
+    await assert.rejects(tryAcquire(new IoredisStore(ioredis), 'import'), /needs a retryStrategy/);
+    for (const client of [silent, final, ioredis]) assert.equal(await client.get('key'), null);
+  });
+
+  test('a client that is set to use a replica does not reconnect for each request', async () => {
+    const [master, replica] = [await startRedis(), await startRedis()];
+    after(() => Promise.all([master.stop(), replica.stop()]));
+    await command(replica.port, 'REPLICAOF', '127.0.0.1', `${master.port}`);
+    const client = new Redis(replica.url);
+    after(() => client.disconnect());
+    let connections = 0;
+    client.on('ready', () => {
+      connections += 1;
+    });
+    const store = new IoredisStore(client);
+    const start = performance.now();
+    for (let request = 0; request < 20; request++) {
+      await assert.rejects(tryAcquire(store, 'import'), /READONLY/);
+    }
+    const allowed = 2 + (performance.now() - start) / 1_000;
+    assert.ok(connections <= allowed, `${connections} connections, at most ${allowed}`);
+  });
+});

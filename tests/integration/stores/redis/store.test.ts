@@ -1,0 +1,450 @@
+/** RedisStore on real servers, with node-redis 6. */
+import assert from 'node:assert/strict';
+import { rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, describe, test } from 'node:test';
+import { acquire, LeaseLostError, StoreError, tryAcquire } from 'dlock-js';
+import { RedisStore } from 'dlock-js/redis';
+import { createClient, TimeoutError } from 'redis';
+import { eventually, isFree, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
+import { testStore } from '../../../../src/testing/index.js';
+import { callsIn, scriptCallsIn } from '../../../support/commandstats.js';
+import { countTogether } from '../../../support/many-processes.js';
+import { randomNames } from '../../../support/random-names.js';
+import { documentedRights } from '../../../support/rights.js';
+import { sharedRedis, startRedis } from '../../../support/servers.js';
+
+const url = await sharedRedis();
+
+/** A connected client that is closed at the end of its block. Its errors are reported by its commands. */
+async function connect(options: Parameters<typeof createClient>[0] = { url }) {
+  const client = createClient(options);
+  client.on('error', () => {});
+  await client.connect();
+  return Object.assign(client, {
+    async [Symbol.asyncDispose]() {
+      if (client.isOpen) client.destroy();
+    },
+  });
+}
+
+const raw = await connect();
+after(() => raw.destroy());
+
+testStore({
+  name: 'RedisStore, node-redis 6',
+  queue: true,
+  sharing: true,
+  async create() {
+    const clients = await Promise.all(
+      Array.from({ length: 20 }, () => createClient({ url }).connect()),
+    );
+    const [store, other, ...others] = clients.map((client) => new RedisStore(client));
+    const close = () => clients.forEach((client) => void client.destroy());
+    return { store: store as RedisStore, other: other as RedisStore, others, close };
+  },
+});
+
+describe('redis: keys and requests', () => {
+  const store = new RedisStore(raw, { ttl: 60_000 });
+
+  test('the key is prefix + name, has exactly the token as its value, and expires after the ttl', async () => {
+    await using lease = await tryAcquire(store, 'plain');
+    assert.equal(await raw.get('dlock:plain'), lease?.token);
+    const life = await raw.pTTL('dlock:plain');
+    assert.ok(life > 55_000 && life <= 60_000, `${life}`);
+  });
+
+  test('a lock of another library with the same pattern is respected, with or without an expiry', async () => {
+    await raw.set('dlock:foreign', 'somebody', { expiration: { type: 'PX', value: 5_000 } });
+    assert.equal(await tryAcquire(store, 'foreign'), null);
+    const attempt = await store.acquire('foreign', 'a', 1_000);
+    assert.ok(!attempt.granted && Number(attempt.retryAfter) > 4_000);
+
+    await raw.set('dlock:foreign', 'somebody');
+    assert.deepEqual(await store.acquire('foreign', 'a', 1_000), {
+      granted: false,
+      retryAfter: undefined,
+    });
+    assert.equal(await raw.get('dlock:foreign'), 'somebody');
+    await raw.del('dlock:foreign');
+  });
+
+  test('a key of another type is an error, and is not changed', async () => {
+    await raw.hSet('dlock:hash', 'field', 'value');
+    await assert.rejects(tryAcquire(store, 'hash'), /WRONGTYPE/);
+    await assert.rejects(store.extend('hash', 'a', 1_000), /WRONGTYPE/);
+    await assert.rejects(store.release('hash', 'a'), /WRONGTYPE/);
+    assert.equal(await raw.hGet('dlock:hash', 'field'), 'value');
+    await raw.del('dlock:hash');
+  });
+
+  test('stores with different prefixes share no locks', async () => {
+    const ours = new RedisStore(raw, { prefix: 'ours:' });
+    const theirs = new RedisStore(raw, { prefix: 'theirs:' });
+    await using one = await tryAcquire(ours, 'import');
+    await using two = await tryAcquire(theirs, 'import');
+    assert.ok(one && two);
+    assert.equal(await raw.get('ours:import'), one.token);
+  });
+
+  test('the database and the key prefix of the client apply', async () => {
+    await using client = await connect({ url, database: 3, keyPrefix: 'tenant:' });
+    await using lease = await tryAcquire(new RedisStore(client), 'import');
+    await using reader = await connect({ url, database: 3 });
+    assert.equal(await reader.get('tenant:dlock:import'), lease?.token);
+  });
+
+  test('flushing the script cache has no visible effect', async () => {
+    await using lease = await tryAcquire(store, 'flushed');
+    await raw.scriptFlush();
+    await lease?.extend();
+    await raw.scriptFlush();
+    assert.equal(await lease?.release(), true);
+  });
+
+  test('taking and releasing a lock needs two requests, and leaves no lock key', async () => {
+    // On a server of its own, since pending releases of other tests would be counted as well.
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    await (await tryAcquire(new RedisStore(client), 'counted'))?.release();
+    assert.equal(scriptCallsIn(await client.info('commandstats')), 2);
+    assert.equal(await client.exists('dlock:counted'), 0);
+  });
+
+  test('leases that are extended at the same time share one request, but not their errors', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    const store = new RedisStore(client);
+    const names = Array.from({ length: 250 }, (_, index) => `${index}`);
+    for (const name of names) await store.acquire(name, thief, 10_000);
+    await client.set('dlock:0', 'another');
+    await client.del('dlock:1');
+    await client.rPush('dlock:1', 'a list');
+    const requests = async () => scriptCallsIn(await client.info('commandstats'));
+    const before = await requests();
+    const extending = names.map((name) => store.extend(name, thief, 60_000));
+    const [ofAnother, ofList, ...others] = await Promise.allSettled(extending);
+    // An extension that is not confirmed is repeated alone.
+    assert.equal((await requests()) - before, 3 + 2);
+    assert.deepEqual(ofAnother, { status: 'fulfilled', value: false });
+    assert.match(`${(ofList as PromiseRejectedResult).reason}`, /WRONGTYPE/);
+    for (const other of others) assert.deepEqual(other, { status: 'fulfilled', value: true });
+    assert.ok((await client.pTTL('dlock:249')) > 50_000);
+  });
+
+  test('leases that are released at the same time share one request, but not their errors', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    await using listener = await connect({ url: server.url });
+    const store = new RedisStore(client);
+    const names = Array.from({ length: 20 }, (_, index) => `${index}`);
+    for (const name of names) await store.acquire(name, thief, 60_000);
+    await client.set('dlock:0', 'another');
+    await client.del('dlock:1');
+    await client.rPush('dlock:1', 'a list');
+    await client.zAdd('\0\0\0\0dlock:2', { score: 1, value: 'waits' });
+    const heard: string[] = [];
+    await listener.subscribe(['dlock:2', 'dlock:3'], (_, channel) => void heard.push(channel));
+    const requests = async () => scriptCallsIn(await client.info('commandstats'));
+    const before = await requests();
+    const releasing = names.map((name) => store.release(name, thief));
+    // This lock was requested later, so it is free.
+    const again = store.acquire('3', 'f'.repeat(31), 60_000);
+    const [ofAnother, ofList, ...others] = await Promise.allSettled(releasing);
+    assert.equal((await again).granted, true);
+    assert.equal((await requests()) - before, 1 + 3 + 1);
+    assert.deepEqual(ofAnother, { status: 'fulfilled', value: false });
+    assert.match(`${(ofList as PromiseRejectedResult).reason}`, /WRONGTYPE/);
+    for (const other of others) assert.deepEqual(other, { status: 'fulfilled', value: true });
+    assert.deepEqual((await client.keys('dlock:*')).sort(), ['dlock:0', 'dlock:1', 'dlock:3']);
+    await eventually('both channels get a message', () => new Set(heard).size === 2);
+  });
+
+  test('a key without access rights does not affect other leases that are renewed in the same request', async () => {
+    await using server = await startRedis();
+    await using admin = await connect({ url: server.url });
+    await admin.aclSetUser('worker', ['on', '>secret', '~*', '&*', '+@all']);
+    const user = { username: 'worker', password: 'secret' };
+    await using client = await connect({ url: server.url, ...user });
+    const store = new RedisStore(client);
+    const names = ['new', 'old', 'newer'];
+    for (const name of names) await store.acquire(name, thief, 60_000);
+    await admin.aclSetUser('worker', ['resetkeys', '~*dlock:new*']);
+    const extensions = names.map((name) => store.extend(name, thief, 60_000, 1));
+    const [first, second, third] = await Promise.allSettled(extensions);
+    assert.match(`${(second as PromiseRejectedResult).reason}`, /NOPERM/);
+    for (const other of [first, third]) {
+      assert.deepEqual(other, { status: 'fulfilled', value: true });
+    }
+  });
+
+  test('a script is sent once, and called by its digest until the server forgets it', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    const store = new RedisStore(client);
+    const cycle = async () =>
+      assert.equal(await (await tryAcquire(store, 'digest'))?.release(), true);
+    const calls = async () => {
+      const stats = await client.info('commandstats');
+      return [callsIn(stats, 'eval'), callsIn(stats, 'evalsha')];
+    };
+    for (let round = 0; round < 5; round++) await cycle();
+    assert.deepEqual(await calls(), [2, 8]);
+    await client.scriptFlush();
+    await cycle();
+    assert.deepEqual(await calls(), [4, 10]);
+  });
+});
+
+describe('redis: fences', () => {
+  const store = new RedisStore(raw);
+  const fenceKey = '\0dlock:fenced';
+
+  async function nextFence(): Promise<number> {
+    await using lease = await tryAcquire(store, 'fenced');
+    return Number(lease?.fence);
+  }
+
+  test('a fence is the server time in microseconds, stored with all digits and an expiry', async () => {
+    const fence = await nextFence();
+    assert.equal(await raw.get(fenceKey), `${fence}`);
+    assert.ok(Math.abs(fence / 1_000 - Date.now()) < 60_000);
+    const life = await raw.pTTL(fenceKey);
+    assert.ok(life > 86_000_000 && life <= 86_430_000, `${life}`);
+  });
+
+  test('a counter ahead of the clock grows by one', async () => {
+    const ahead = (Date.now() + 3_600_000) * 1_000 + 123;
+    await raw.set(fenceKey, `${ahead}`);
+    assert.equal(await nextFence(), ahead + 1);
+    assert.equal(await nextFence(), ahead + 2);
+    await raw.del(fenceKey);
+  });
+
+  test('a counter that was deleted does not go back', async () => {
+    const before = await nextFence();
+    await raw.del(fenceKey);
+    assert.ok((await nextFence()) > before);
+  });
+
+  test('a counter that is not a number is an error, and leaves no lock behind', async () => {
+    await raw.set(fenceKey, 'rubbish');
+    await assert.rejects(tryAcquire(store, 'fenced'), StoreError);
+    await eventually('the lock is released', async () => (await raw.exists('dlock:fenced')) === 0);
+    await raw.del(fenceKey);
+  });
+});
+
+describe('redis: names', () => {
+  test('2000 random names have different keys, all with the prefix', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    const store = new RedisStore(client, { timeout: 60_000 });
+    const names = randomNames(2_000);
+    const leases = await Promise.all(names.map((name) => tryAcquire(store, name)));
+    assert.ok(leases.every((lease) => lease !== null));
+    const keys = await client.keys('*');
+    assert.equal(keys.length, 4_000);
+    assert.equal(keys.filter((key) => key.startsWith('dlock:')).length, 2_000);
+    assert.equal(keys.filter((key) => key.startsWith('\0dlock:')).length, 2_000);
+    assert.ok((await Promise.all(leases.map((lease) => lease?.release()))).every(Boolean));
+    assert.equal((await client.keys('dlock:*')).length, 0);
+  });
+
+  test('lock, fence and queue are in the same slot of a cluster, whatever the name', async () => {
+    const nodes = `dlock-nodes-${process.pid}.conf`;
+    await using server = await startRedis([
+      '--cluster-enabled',
+      'yes',
+      '--cluster-config-file',
+      nodes,
+    ]);
+    after(() => rm(join(tmpdir(), nodes), { force: true }));
+    await using client = await connect({ url: server.url });
+    const slot = async (key: string) =>
+      Number(await client.sendCommand(['CLUSTER', 'KEYSLOT', key]));
+    const braces = ['{', '}', '{}', '{}x', '}{', '{a}', 'x{a}y}', '{}{a}', 'a}b', '{{a}}', '{é}'];
+    const own = braces.map((name) => `\0${name}`);
+    for (const name of [...braces, ...own, ...randomNames(300)]) {
+      const key = `dlock:${name}`;
+      for (const beside of ['\0', '\0\0\0\0', '\0\0\0\0\0']) {
+        assert.equal(await slot(beside + key), await slot(key), JSON.stringify(name));
+      }
+    }
+  });
+});
+
+describe('redis: failures and rights', () => {
+  test('a user needs only the documented rights', async () => {
+    await using server = await startRedis();
+    await using admin = await connect({ url: server.url });
+    const [least = [], waking = []] = await documentedRights();
+    await admin.sendCommand(['ACL', ...least]);
+    const user = { username: 'dlock', password: 'secret' };
+    // The client may not identify itself either. It would go on, but the server would log that.
+    await using client = await connect({ url: server.url, ...user, disableClientInfo: true });
+    const store = new RedisStore(client);
+    const lease = await tryAcquire(store, 'import');
+    assert.equal(await tryAcquire(store, 'import'), null);
+    await lease?.extend();
+    assert.equal(await lease?.release(), true);
+    const readers = [1, 2].map(() => acquire(store, 'import', { limit: Infinity, wait: 0 }));
+    for (const reader of await Promise.all(readers)) {
+      await reader.extend();
+      assert.equal(await reader.release(), true);
+    }
+
+    // With the right to publish and subscribe, waiting processes are woken, even one that has already begun to wait.
+    await store.acquire('import', thief, 60_000);
+    const waiting = acquire(store, 'import');
+    const denied = async () => {
+      const entries = (await admin.sendCommand(['ACL', 'LOG'])) as { object: string }[];
+      return new Set(entries.map(({ object }) => object));
+    };
+    await eventually('it may not subscribe', async () => (await denied()).has('subscribe'));
+    await admin.sendCommand(['ACL', ...waking]);
+    await eventually(
+      'it subscribes',
+      async () => (await admin.pubSubChannels('dlock:import')).length === 1,
+    );
+    await store.release('import', thief);
+    assert.equal(await (await waiting).release(), true);
+    const reader = await acquire(store, 'import', { limit: Infinity });
+    const writer = acquire(store, 'import');
+    await reader.release();
+    assert.equal(await (await writer).release(), true);
+    // Before, the release could not publish, and the waiting process could not subscribe. Nothing else was denied.
+    assert.deepEqual(await denied(), new Set(['publish', 'subscribe']));
+  });
+
+  test('if the server is killed, a held lease is lost before its key can have expired', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    const start = performance.now();
+    await using lease = await tryAcquire(new RedisStore(client), 'import', { ttl: 6_000 });
+    assert.ok(lease);
+    const { signal } = lease;
+    await server.kill();
+    await eventually('the loss is reported', () => {
+      assert.ok(!lease.held || performance.now() - start < 6_000);
+      return signal.aborted;
+    });
+    assert.ok(signal.reason instanceof LeaseLostError);
+    assert.ok(signal.reason.cause instanceof StoreError);
+  });
+
+  test('if the server is frozen, a held lease is lost before another client can take the lock', async () => {
+    await using server = await startRedis();
+    await using mine = await connect({ url: server.url });
+    await using theirs = await connect({ url: server.url });
+    await using lease = await tryAcquire(new RedisStore(mine), 'import', { ttl: 3_000 });
+    assert.ok(lease);
+    let toldAt = Infinity;
+    lease.signal.addEventListener('abort', () => {
+      toldAt = performance.now();
+    });
+    await server.freeze();
+    await eventually('the loss is reported', () => toldAt < Infinity);
+    await server.thaw();
+    await takeWhenFree(new RedisStore(theirs), 'import', thief);
+    assert.ok(toldAt < performance.now());
+    assert.equal(await theirs.get('dlock:import'), thief);
+    assert.equal(await lease.release(), false);
+    assert.equal(await theirs.get('dlock:import'), thief);
+  });
+
+  test('tryAcquire on a frozen server is an error within the timeout, and leaves no lock behind', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    const store = new RedisStore(client, { timeout: 400, ttl: 60_000 });
+    await server.freeze();
+    const start = performance.now();
+    await assert.rejects(tryAcquire(store, 'import'), StoreError);
+    const waited = performance.now() - start;
+    assert.ok(waited >= 390 && waited < 4_000, `${waited} ms`);
+    await server.thaw();
+    await using other = await connect({ url: server.url });
+    await eventually('the lock can be taken', () => isFree(new RedisStore(other), 'import'));
+  });
+
+  test('tryAcquire on a server that is down is an error within the timeout, never null, and leaves no lock behind', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    const store = new RedisStore(client, { timeout: 500, ttl: 60_000 });
+    await server.kill();
+    const start = performance.now();
+    await assert.rejects(tryAcquire(store, 'import'), StoreError);
+    assert.ok(performance.now() - start < 4_000);
+    await server.restart();
+    await eventually('the client, which queued the request, is connected', () => client.isReady);
+    await eventually('the lock can be taken', async () => {
+      const lease = await tryAcquire(store, 'import').catch(() => null);
+      await lease?.release();
+      return lease !== null;
+    });
+  });
+
+  test('a restart without data is reported by the next renewal, and the old release frees no other lock', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    await using lease = await tryAcquire(new RedisStore(client), 'import', { ttl: 3_000 });
+    assert.ok(lease);
+    const { signal } = lease;
+    await server.kill();
+    await server.restart();
+    await using other = await connect({ url: server.url });
+    await using next = await tryAcquire(new RedisStore(other), 'import');
+    assert.ok(next);
+    await eventually('the loss is reported', () => signal.aborted);
+    assert.equal(await lease.release(), false);
+    assert.equal(await other.get('dlock:import'), next.token);
+    await next.release();
+  });
+
+  test('while the client is connected, the time limit of the client causes no timers', async (t) => {
+    await using client = await connect();
+    const limits = t.mock.method(AbortSignal, 'timeout');
+    await using lease = await tryAcquire(new RedisStore(client), 'limit');
+    await lease?.extend();
+    assert.equal(await lease?.release(), true);
+    assert.equal(limits.mock.callCount(), 0);
+    await client.ping();
+    assert.equal(limits.mock.callCount(), 1);
+  });
+
+  test('while the client is disconnected, it drops commands that it cannot send within its time limit', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url, commandOptions: { timeout: 100 } });
+    await server.kill();
+    await eventually('the client notices', () => !client.isReady);
+    await assert.rejects(tryAcquire(new RedisStore(client), 'limit'), (error: StoreError) => {
+      return error instanceof StoreError && error.cause instanceof TimeoutError;
+    });
+  });
+
+  test('a replica without a master is an error, not "held"', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    const store = new RedisStore(client);
+    await store.acquire('x', thief, 60_000);
+    await using _watch = await store.watch('x', () => {});
+    await client.replicaOf('127.0.0.1', 1);
+    const token = 'a'.repeat(32);
+    await assert.rejects(store.acquire('x', token, 60_000), /READONLY/);
+    await assert.rejects(store.acquire('x', token, 60_000, 5_000), /READONLY/);
+    await assert.rejects(store.acquireShared('x', token, 60_000, 4), /READONLY/);
+  });
+
+  test('a closed client is an error, not "held"', async () => {
+    await using client = await connect();
+    const store = new RedisStore(client);
+    await client.close();
+    await assert.rejects(tryAcquire(store, 'import'), StoreError);
+  });
+});
+
+test('redis: 4 processes increment a counter 400 times, without a lost update, and with growing fences', async () => {
+  await countTogether(url, 4, 100);
+});

@@ -1,0 +1,133 @@
+/** `once` remembers a finished period for as long as `retain` said when it ran, whoever asks later. */
+import assert from 'node:assert/strict';
+import { beforeEach, describe, test } from 'node:test';
+import { once } from '../../../src/api/once.js';
+import { settled } from '../../../src/api/settled.js';
+import type { OnceOptions } from '../../../src/index.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { altered } from '../../../src/testing/fixture.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+
+const clock = useFakeClock();
+let store: MemoryStore;
+beforeEach(() => {
+  store = new MemoryStore();
+});
+
+const run = (options?: OnceOptions) => once(store, 'hook', 'id', () => 1, options);
+const ran = { ran: true, value: 1 };
+const done = { ran: false, reason: 'done' };
+
+describe('the record of a finished period', () => {
+  for (const [whose, options] of [
+    ['with the default `retain`', {}],
+    ['with a shorter `retain`', { retain: 100 }],
+    ['with a shorter ttl', { retain: 50_000, ttl: 1_000 }],
+  ] as const) {
+    test(`lasts as long as the process that ran it said, even for a caller ${whose}`, async () => {
+      assert.deepEqual(await run({ retain: 10_000 }), ran);
+      assert.deepEqual(await run(options), done);
+      await clock.advance(9_900);
+      assert.deepEqual(await run(options), done);
+    });
+  }
+
+  test('is not prolonged by later callers', async () => {
+    await run({ retain: 10_000 });
+    for (let second = 0; second < 10; second++) {
+      assert.deepEqual(await run(), done);
+      await clock.advance(1_000);
+    }
+    assert.deepEqual(await run(), ran);
+  });
+
+  test('is neither shortened nor prolonged on a store that reports the holder of a lock, but not its remaining time', async () => {
+    const [extended, blind] = [[] as string[], store];
+    const memcached = altered(blind, {
+      async acquire(...request) {
+        const { granted } = await blind.acquire(...request);
+        return granted ? { granted } : { granted, holder: 'done' };
+      },
+      async extend(name, token, ttl) {
+        if (token === 'done') extended.push(`${ttl}`);
+        return blind.extend(name, token, ttl);
+      },
+    });
+    await run({ retain: 10_000 });
+    assert.deepEqual(await once(memcached, 'hook', 'id', () => 1, { retain: 100 }), done);
+    assert.deepEqual(extended, []);
+  });
+
+  test('does not expire with the lease of its body, even if a slow caller extends it by the time of that lease', async () => {
+    const slow = altered(store, {
+      async extend(name, token, ttl) {
+        // Meanwhile, this caller loses its lease, and the process that runs the period finishes.
+        if (token === 'done') {
+          await clock.advance(2_000);
+          await store.release(name, 'runner');
+          await store.acquire(name, 'done', 24 * 3_600_000);
+        }
+        return store.extend(name, token, ttl);
+      },
+    });
+    const period = `\0\0${JSON.stringify(['hook', 'id'])}`;
+    await store.acquire(period, 'runner', 2_500);
+    const options = { ttl: 1_000, renew: false };
+    assert.deepEqual(await once(slow, 'hook', 'id', () => 1, options), done);
+    await clock.advance(60_000);
+    assert.deepEqual(await run(), done);
+  });
+});
+
+test('a caller whose signal aborts while the store is asked for the period does not run its body', async () => {
+  const controller = new AbortController();
+  const reason = new Error('shutdown');
+  const slow = altered(store, {
+    async acquire(name, ...others) {
+      if (name !== 'hook') controller.abort(reason);
+      return store.acquire(name, ...others);
+    },
+  });
+  const { signal } = controller;
+  const outcome = once(slow, 'hook', 'id', () => assert.fail('the body runs'), { signal });
+  await assert.rejects(clock.passing(outcome), reason);
+  assert.equal(await clock.passing(settled(slow)), true);
+  assert.deepEqual(await run(), ran);
+});
+
+test('the body does not begin if the lock is lost while the process waits for the period', async () => {
+  // The last runner has died. Its lease on the period expires after that of this caller on the lock.
+  await store.acquire(`\0\0${JSON.stringify(['hook', 'id'])}`, 'dead', 2_500);
+  const options = { ttl: 1_000, renew: false };
+  const outcome = once(store, 'hook', 'id', () => assert.fail('the body runs'), options);
+  await assert.rejects(clock.passing(outcome), { code: 'ERR_DLOCK_LEASE_LOST' });
+  assert.deepEqual(await run(), ran);
+});
+
+test('a period is recorded as done although the store fails for a moment when the body ends', async () => {
+  let isDown = false;
+  const assertUp = () => assert.ok(!isDown, 'down');
+  const failing = altered(store, {
+    async acquire(...request) {
+      assertUp();
+      return store.acquire(...request);
+    },
+    async extend(name, token, ttl) {
+      assertUp();
+      return store.extend(name, token, ttl);
+    },
+    async release(...request) {
+      assertUp();
+      return store.release(...request);
+    },
+  });
+  const body = () => {
+    isDown = true;
+    clock.setTimer(() => {
+      isDown = false;
+    }, 1_000);
+    return 1;
+  };
+  assert.deepEqual(await clock.passing(once(failing, 'hook', 'id', body)), ran);
+  assert.deepEqual(await run(), done);
+});

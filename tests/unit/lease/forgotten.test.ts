@@ -1,0 +1,200 @@
+/** What happens to a lease that the program drops without releasing it: its signal can keep it in use. */
+import assert from 'node:assert/strict';
+import { beforeEach, describe, test } from 'node:test';
+import { tryAcquire } from '../../../src/api/acquire.js';
+import { acquireAll } from '../../../src/api/all.js';
+import { lead } from '../../../src/api/lead.js';
+import type { Lease } from '../../../src/lease/lease.js';
+import { settled, useFakeClock } from '../../support/fake-clock.js';
+import { ScriptedStore } from '../../support/scripted-store.js';
+import { rememberWarnings } from '../../support/warnings.js';
+
+const clock = useFakeClock();
+let store: ScriptedStore;
+const warnings = rememberWarnings();
+
+beforeEach(() => {
+  assert.ok(globalThis.gc, 'run with --expose-gc');
+  store = new ScriptedStore();
+});
+
+/** Takes a lease, and keeps only what `keep` returns. */
+async function take<T>(keep: (lease: Lease) => T): Promise<T> {
+  const lease = await tryAcquire(store, 'import', { ttl: 30_000 });
+  assert.ok(lease);
+  return keep(lease);
+}
+
+/**
+ * Collects garbage. Several turns of the event loop are needed, since reading a WeakRef keeps its target for a turn.
+ */
+async function collectGarbage(): Promise<void> {
+  for (let round = 0; round < 8; round++) {
+    globalThis.gc?.();
+    await settled();
+  }
+}
+
+/** Waits for one renewal, collects garbage, and returns how many renewals follow. */
+async function renewalsOnceCollected(): Promise<number> {
+  await clock.advance(10_001);
+  await collectGarbage();
+  const renewals = store.count('extend');
+  await clock.advance(100_000);
+  return store.count('extend') - renewals;
+}
+
+function assertForgotten(renewals: number): void {
+  assert.equal(renewals, 0);
+  assert.deepEqual(
+    warnings.map(({ code }) => code),
+    ['DLOCK_LEASE_FORGOTTEN'],
+  );
+  assert.match(warnings[0]?.message ?? '', /"import"/);
+  assert.equal(clock.timers.size, 0);
+}
+
+describe('a lease is no longer renewed, with a warning', () => {
+  test('if the program keeps nothing of it', async () => {
+    await take(() => {});
+    assertForgotten(await renewalsOnceCollected());
+  });
+
+  test('if the program has read its signal, and dropped that as well', async () => {
+    await take((lease) => lease.signal.aborted);
+    assertForgotten(await renewalsOnceCollected());
+  });
+
+  test('if the program has removed the only listener of its signal', async () => {
+    await take(({ signal }) => {
+      const listener = () => {};
+      signal.addEventListener('abort', listener);
+      signal.removeEventListener('abort', listener);
+    });
+    assertForgotten(await renewalsOnceCollected());
+  });
+});
+
+describe('the listeners of a signal can be garbage-collected after the lease has ended', () => {
+  let heard: WeakRef<object>;
+  const listen = <T extends { signal: AbortSignal }>(lease: T): T => {
+    const { signal } = lease;
+    const known = { size: 0 };
+    heard = new WeakRef(known);
+    signal.addEventListener('abort', () => void known.size++);
+    signal.addEventListener('abort', () => void known.size++, { capture: true });
+    return lease;
+  };
+  const assertLetGo = async () => {
+    await collectGarbage();
+    assert.equal(heard.deref(), undefined);
+  };
+
+  test('by a release', async () => {
+    await (await take(listen)).release();
+    await assertLetGo();
+  });
+
+  test('by a loss', async () => {
+    store.answers.release = [false];
+    assert.equal(await (await take(listen)).release(), false);
+    await assertLetGo();
+  });
+
+  test('by a handover', async () => {
+    (await take(listen)).handOver();
+    await assertLetGo();
+  });
+
+  test('together with others in `Leases`', async () => {
+    for (const end of ['release', Symbol.asyncDispose] as const) {
+      const leases = await acquireAll(store, ['import', 'export']);
+      listen(leases);
+      await leases[end]();
+      await assertLetGo();
+    }
+  });
+
+  test('but not before `Leases` are released, even after an invalid release', async () => {
+    const leases = await acquireAll(store, ['import', 'export']);
+    let heard = false;
+    leases.signal.addEventListener('abort', () => {
+      heard = true;
+    });
+    await assert.rejects(leases.release({ after: -1 }), RangeError);
+    store.answers.extend = [false];
+    await assert.rejects(leases.extend());
+    assert.equal(heard, true);
+    await leases.release();
+  });
+
+  test('when a leader was told to stop', async () => {
+    const controller = new AbortController();
+    const { signal } = controller;
+    const body = (lease: Lease) => {
+      listen(lease);
+      controller.abort();
+    };
+    await assert.rejects(lead(store, 'import', body, { signal }), { name: 'AbortError' });
+    await assertLetGo();
+    assert.equal(signal.aborted, true);
+  });
+});
+
+describe('a lease is still renewed, and its loss reported', () => {
+  /** Asserts that the lease is still renewed, and that `heard` is true once the store reports its loss. */
+  async function assertKept(heard: () => boolean): Promise<void> {
+    assert.ok((await renewalsOnceCollected()) >= 9);
+    await collectGarbage();
+    assert.deepEqual(warnings, []);
+    assert.equal(heard(), false);
+    store.answers.extend = [false];
+    await clock.advance(10_000);
+    assert.equal(heard(), true);
+  }
+
+  test('if the program keeps only its signal', async () => {
+    const signal = await take((lease) => lease.signal);
+    await assertKept(() => signal.aborted);
+  });
+
+  test('if its signal has a listener', async () => {
+    let heard = false;
+    await take(({ signal }) => {
+      signal.addEventListener('abort', () => {
+        heard = true;
+      });
+    });
+    await assertKept(() => heard);
+  });
+
+  test('if its signal has an `onabort` handler', async () => {
+    let heard = false;
+    await take(({ signal }) => {
+      signal.onabort = () => {
+        heard = true;
+      };
+    });
+    await assertKept(() => heard);
+  });
+
+  test('if the body of lead keeps only the signal, which the caller can abort as well', async () => {
+    const { signal: shutdown } = new AbortController();
+    const signal = await new Promise<AbortSignal>((resolve) => {
+      const body = (lease: Lease) => {
+        resolve(lease.signal);
+        return new Promise(() => {});
+      };
+      void lead(store, 'import', body, { signal: shutdown });
+    });
+    await assertKept(() => signal.aborted);
+  });
+});
+
+test('eleven listeners on one signal cause no warning about a leak', async () => {
+  const lease = await take((lease) => lease);
+  for (let count = 0; count < 11; count++) lease.signal.addEventListener('abort', () => {});
+  await settled();
+  assert.deepEqual(warnings, []);
+  await lease.release();
+});

@@ -1,0 +1,95 @@
+/** Extensions of a lock in etcd while an earlier one, whose caller has given up, still takes effect. */
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import type { Gateway } from '../../../../src/stores/etcd/gateway.js';
+import { LockKeys } from '../../../../src/stores/etcd/keys.js';
+import { Leases } from '../../../../src/stores/etcd/leases.js';
+import { Locks } from '../../../../src/stores/etcd/locks.js';
+import { Reservations } from '../../../../src/stores/etcd/reservations.js';
+import { encode } from '../../../../src/stores/etcd/transactions.js';
+
+const token = 'a'.repeat(32);
+const claim = { keys: new LockKeys('dlock:', 'import', 'ab'), token };
+
+/** The part of etcd that an extension needs, with one key. */
+class FakeEtcd {
+  revision = 1;
+  /** The id of the lease of the key. */
+  lease = '30';
+  /** The lengths of the leases in seconds, by their ids. */
+  readonly leases = new Map([[this.lease, '30']]);
+  /** Called before a request is carried out. */
+  before = async (_path: string, _isWrite: boolean) => {};
+
+  // biome-ignore lint/suspicious/noExplicitAny: requests in JSON
+  async call(path: string, body: any): Promise<object> {
+    const [change] = path === 'kv/txn' ? body.success : [];
+    const put = change?.request_put;
+    await this.before(path, put !== undefined);
+    if (path === 'lease/grant') {
+      const ID = `${this.leases.size + 100}`;
+      this.leases.set(ID, body.TTL);
+      return { ID, TTL: body.TTL };
+    }
+    if (path === 'lease/keepalive') return { result: { ...body, TTL: this.leases.get(body.ID) } };
+    if (path === 'lease/revoke') return {};
+    const succeeded = body.compare.every(
+      (each: { mod_revision: number }) => each.mod_revision === this.revision,
+    );
+    const header = { revision: `${this.revision + 1}` };
+    const { revision, lease } = this;
+    const kvs = [{ key: 'x', value: encode(token), mod_revision: `${revision}`, lease }];
+    if (!put) return { header, succeeded, responses: [{ response_range: { kvs } }] };
+    if (!succeeded) return { header };
+    this.revision += 1;
+    this.lease = put.lease;
+    return { header, succeeded, responses: [{ response_put: {} }] };
+  }
+}
+
+let etcd: FakeEtcd;
+let locks: Locks;
+beforeEach(() => {
+  etcd = new FakeEtcd();
+  const gateway = etcd as unknown as Gateway;
+  locks = new Locks({ gateway, leases: new Leases(gateway), reservations: new Reservations() });
+});
+
+/** Begins an extension to 10 seconds, whose last request arrives when the returned function is called. */
+async function beginLateExtension(): Promise<() => Promise<unknown>> {
+  let arrive = () => {};
+  const arrived = new Promise<void>((resolve) => (arrive = resolve));
+  let extension: Promise<unknown> = Promise.resolve();
+  await new Promise<void>((sent) => {
+    etcd.before = async (_, isWrite) => {
+      if (!isWrite) return;
+      sent();
+      await arrived;
+    };
+    extension = locks.extend(claim, 10_000);
+  });
+  return () => {
+    arrive();
+    return extension;
+  };
+}
+
+test('an extension sets the ttl again if an earlier one changes it meanwhile', async () => {
+  const finish = await beginLateExtension();
+  etcd.before = async (path) => {
+    if (path === 'lease/keepalive') await finish();
+  };
+  assert.equal(await locks.extend(claim, 30_000), true);
+  assert.equal(etcd.leases.get(etcd.lease), '30');
+});
+
+test('a lock is not lost if an earlier extension has replaced its lease meanwhile', async () => {
+  const finish = await beginLateExtension();
+  etcd.before = async (path) => {
+    if (path !== 'lease/keepalive') return;
+    await finish();
+    etcd.leases.delete('30');
+  };
+  assert.equal(await locks.extend(claim, 30_000), true);
+  assert.equal(etcd.leases.get(etcd.lease), '30');
+});

@@ -1,0 +1,47 @@
+/** MemoryStore, the reference implementation of a store. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MemoryStore } from '../../../../src/stores/memory/index.js';
+import { testStore } from '../../../../src/testing/index.js';
+
+testStore({
+  name: 'MemoryStore',
+  queue: true,
+  sharing: true,
+  skip: { 'first come, first served': 'the suite had this case once, and still takes its title' },
+  create: () => ({ store: new MemoryStore() }),
+});
+
+test('memory: two stores share nothing', async () => {
+  const [one, two] = [new MemoryStore(), new MemoryStore()];
+  assert.equal((await one.acquire('import', 'a', 1_000)).granted, true);
+  assert.equal((await two.acquire('import', 'b', 1_000)).granted, true);
+});
+
+test('memory: expired locks are removed', async () => {
+  const store = new MemoryStore();
+  for (let index = 0; index < 2_500; index++) await store.acquire(`${index}`, 'a', 1);
+  const { heapUsed } = process.memoryUsage();
+  for (let index = 0; index < 200_000; index++) await store.acquire(`name ${index}`, 'a', 1);
+  globalThis.gc?.();
+  assert.ok(process.memoryUsage().heapUsed - heapUsed < 20e6);
+});
+
+test('memory: a function that watches twice is called until both watches are closed', async () => {
+  const store = new MemoryStore();
+  let calls = 0;
+  const wake = () => {
+    calls += 1;
+  };
+  const [first, second] = [await store.watch('import', wake), await store.watch('import', wake)];
+  const turn = async () => {
+    await store.acquire('import', 'a', 1_000);
+    await store.release('import', 'a');
+    return calls;
+  };
+  assert.equal(await turn(), 2);
+  await first[Symbol.asyncDispose]();
+  assert.equal(await turn(), 3);
+  await second[Symbol.asyncDispose]();
+  assert.equal(await turn(), 3);
+});

@@ -1,0 +1,51 @@
+/** What a MysqlStore keeps of the places that it removes from its table. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MysqlStore } from '../../../../src/stores/mysql/index.js';
+import { settled } from '../../../support/fake-clock.js';
+
+const [held, fence, now] = [100, 10 ** 15, 10 ** 15];
+
+test('the results of removals in the background are not kept', async () => {
+  assert.ok(globalThis.gc, 'run with --expose-gc');
+  const errors: WeakRef<Error>[] = [];
+  const store = new MysqlStore(async (text) => {
+    if (text.startsWith('SELECT')) return [{ seen: `${now} ${now + 1_000} ${fence} 0 0 1` }];
+    if (!text.includes('DELETE')) return { insertId: held };
+    const error = new Error('the server has gone away');
+    errors.push(new WeakRef(error));
+    throw error;
+  });
+  for (const token of ['one', 'two', 'three']) {
+    const attempt = await store.acquire('import', token, 1_000, 2_000);
+    assert.deepEqual(attempt, { granted: true, fence });
+  }
+  await store.settled();
+  for (let round = 0; round < 8; round++) {
+    await settled();
+    globalThis.gc();
+  }
+  assert.deepEqual(
+    errors.map((error) => error.deref()),
+    [undefined, undefined, undefined],
+  );
+});
+
+test('a waiting token is forgotten even if its release fails', async () => {
+  let isDown = false;
+  const sent: string[] = [];
+  const store = new MysqlStore(async (text) => {
+    if (isDown) throw new Error('the server has gone away');
+    sent.push(text);
+    return text.startsWith('SELECT')
+      ? [{ seen: `${now} ${now + 1_000_001} 0 1 1 1` }]
+      : { insertId: held };
+  });
+  assert.equal((await store.acquire('import', 'one', 1_000, 2_000)).granted, false);
+  isDown = true;
+  await assert.rejects(store.release('import', 'one'));
+  isDown = false;
+  sent.length = 0;
+  await store.acquire('import', 'one', 1_000);
+  assert.match(sent.join(), /INSERT/, 'it asks like a new token, and not by its place');
+});

@@ -1,0 +1,92 @@
+/** How the Redis stores use a client, without a server. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createClient } from 'redis';
+import { RedisStore } from '../../../../src/stores/redis/index.js';
+
+test('a client that throws synchronously fails only that operation', async () => {
+  const refuse = () => {
+    throw new Error('no thanks');
+  };
+  const store = new RedisStore(Object.assign(createClient(), { eval: refuse }));
+  const operations = [
+    store.acquire('a', 'token', 1_000),
+    store.extend('a', 'token', 1_000),
+    store.extend('b', 'token', 1_000),
+    store.release('a', 'token'),
+  ];
+  for (const operation of operations) await assert.rejects(operation, { message: 'no thanks' });
+});
+
+/** A client whose server rejects requests for several locks with this error. */
+function refusingSeveral(words: string) {
+  const evaluate = async (_: string, { keys }: { keys: string[] }) => {
+    if (keys.length > 2) throw new Error(words);
+    return [1];
+  };
+  return Object.assign(createClient(), { eval: evaluate, evalSha: evaluate });
+}
+
+test('leases that the server does not renew together are renewed one by one, at once', async () => {
+  for (const words of [
+    "CROSSSLOT Keys in request don't hash to the same slot",
+    "ERR 'EVAL' command keys must in same slot",
+    'TRYAGAIN Multiple keys request during rehashing of slot',
+  ]) {
+    const store = new RedisStore(refusingSeveral(words), { timeout: 60_000 });
+    const extensions = ['a', 'b', 'c'].map((name) => store.extend(name, 'token', 1_000, 1));
+    assert.deepEqual(await Promise.all(extensions), [true, true, true], words);
+  }
+});
+
+test('a renewal that starts under fake timers does not block others after they are restored', async (t) => {
+  const store = new RedisStore(refusingSeveral('ERR not together'));
+  const { mock } = t.mock.method(process, 'nextTick', () => {});
+  const first = store.extend('a', 'token', 1_000, 1);
+  mock.restore();
+  assert.equal(await store.extend('b', 'token', 1_000, 1), true);
+  assert.equal(await first, true);
+});
+
+test('a temporary error of the server is followed by another request, in whatever words the client reports it', async () => {
+  for (const words of [
+    'TRYAGAIN Multiple keys request during rehashing of slot',
+    'Too many Cluster redirections. Last error: ReplyError: TRYAGAIN Multiple keys request',
+    'Too many Cluster redirections. Last error: ReplyError: ASK 2609 127.0.0.1:7001',
+    'Too many Cluster redirections. Last error: ReplyError: MOVED 2609 127.0.0.1:7001',
+    'An error was signalled by the server: - TryAgain: Multiple keys request',
+    'NOSCRIPT No matching script. Please use EVAL.',
+  ]) {
+    let requests = 0;
+    const evaluate = async () => {
+      requests += 1;
+      if (requests === 1) throw new Error(words);
+      return 7;
+    };
+    const store = new RedisStore(Object.assign(createClient(), { eval: evaluate }));
+    assert.deepEqual(await store.acquire('a', 'token', 1_000), { granted: true, fence: 7 }, words);
+  }
+});
+
+test('a server that has become a replica is abandoned, whatever its version', async () => {
+  for (const words of [
+    "READONLY You can't write against a read only replica. script: 1f, on @user_script:1.",
+    "ERR Error running script (call to f_1f): @user_script:2: -READONLY You can't write against a read only replica.",
+    "An error was signalled by the server: - ReadOnly: You can't write against a read only replica",
+  ]) {
+    const sent: string[][] = [];
+    const evaluate = async () => {
+      if (sent.length === 0) throw new Error(words);
+      return 7;
+    };
+    const sendCommand = async (command: string[]) => sent.push(command);
+    const client = createClient().on('error', () => {});
+    Object.defineProperty(client, 'isReady', { value: true });
+    const withCommandOptions = () => ({ eval: evaluate, evalSha: evaluate });
+    const store = new RedisStore(
+      Object.assign(client, { sendCommand, withCommandOptions }) as never,
+    );
+    assert.equal((await store.acquire('a', 'token', 1_000)).granted, true, words);
+    assert.deepEqual(sent, [['QUIT']]);
+  }
+});

@@ -1,0 +1,163 @@
+/** How a RedisSubscriber replaces its connection, without a server. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { pause } from '../../../../src/base/clock.js';
+import {
+  RedisSubscriber,
+  type SubscriberConnection,
+  type SubscriberEvents,
+} from '../../../../src/stores/redis/subscriber.js';
+import { settled } from '../../../support/fake-clock.js';
+
+/**
+ * Each connection that is opened takes the next of `connects` to connect, and logs its subscriptions. `methods` replaces
+ * methods of all connections.
+ */
+function subscriberWith(
+  connects: (() => Promise<void>)[],
+  timeout = 1_000,
+  methods: Partial<SubscriberConnection> = {},
+) {
+  const subscribed: string[][] = [];
+  const events: SubscriberEvents[] = [];
+  const subscriber = new RedisSubscriber(
+    (listeners) => {
+      events.push(listeners);
+      const channels: string[] = [];
+      subscribed.push(channels);
+      return {
+        connect: connects.shift() ?? (async () => {}),
+        subscribe: async (channel) => channels.push(channel),
+        unsubscribe: async () => {},
+        isReady: () => true,
+        close() {},
+        ...methods,
+      };
+    },
+    'mailbox',
+    timeout,
+  );
+  return { subscriber, subscribed, events };
+}
+
+const connect = async () => {};
+const fail = async () => {
+  throw new Error('the new master is not up yet');
+};
+
+for (const next of ['b', 'a']) {
+  test(`after a failed reconnection, a watcher of ${next} opens another connection, for all`, async () => {
+    const { subscriber, subscribed } = subscriberWith([connect, fail, connect]);
+    let wakes = 0;
+    await using _first = await subscriber.watch('a', () => {
+      wakes += 1;
+    });
+    subscriber.reconnect();
+    await settled();
+    assert.equal(subscriber.isListening('a'), false);
+    wakes = 0;
+    await using _second = await subscriber.watch(next, () => {});
+    await settled();
+    assert.equal(subscriber.isListening('a'), true);
+    assert.equal(subscriber.isListening(next), true);
+    assert.ok(subscribed[2]?.includes('a'), `${subscribed[2]}`);
+    assert.ok(wakes > 0, 'the first watcher may have missed a release');
+  });
+}
+
+test('a connection that is replaced while it connects neither delays nor disturbs the new one', async () => {
+  let finish = () => {};
+  const slow = () => new Promise<void>((resolve) => (finish = resolve));
+  const { subscriber, subscribed } = subscriberWith([slow, connect]);
+  const watching = subscriber.watch('a', () => {});
+  subscriber.reconnect();
+  await using _watch = await watching;
+  assert.deepEqual(subscribed, [[], ['mailbox', 'a']]);
+  finish();
+  await settled();
+  assert.equal(subscriber.isListening('a'), true);
+});
+
+test('a channel whose watcher gave up while the client connected is not subscribed', async () => {
+  let finish = () => {};
+  const slow = () => new Promise<void>((resolve) => (finish = resolve));
+  const { subscriber, subscribed } = subscriberWith([connect, slow], 20);
+  await using _first = await subscriber.watch('a', () => {});
+  subscriber.reconnect();
+  const refused = assert.rejects(
+    subscriber.watch('b', () => {}),
+    /not subscribed within/,
+  );
+  // The time limit alone does not keep the process alive.
+  await Promise.all([refused, pause(100)]);
+  finish();
+  await settled();
+  assert.deepEqual(subscribed[1], ['mailbox', 'a']);
+});
+
+test('a connection that is lost before it has subscribed does so once it is back', async () => {
+  let isUp = true;
+  const subscribed: string[] = [];
+  const { subscriber, events } = subscriberWith([], 1_000, {
+    async subscribe(channel) {
+      if (!isUp) throw new Error('the connection was lost');
+      subscribed.push(channel);
+    },
+    isReady: () => isUp,
+  });
+  await using _watch = await subscriber.watch('a', () => {});
+  isUp = false;
+  subscriber.reconnect();
+  await settled();
+  isUp = true;
+  events[1]?.reconnected();
+  await settled();
+  assert.deepEqual(subscribed, ['mailbox', 'a', 'mailbox', 'a']);
+  assert.equal(subscriber.isListening('a'), true);
+});
+
+test('a new watcher does not count on the subscription of the last one, which has just left', async () => {
+  const confirmations: (() => void)[] = [];
+  const { subscriber } = subscriberWith([], 1_000, {
+    subscribe: (channel) =>
+      new Promise<void>((resolve) => {
+        if (channel === 'a') confirmations.push(resolve);
+        else resolve();
+      }),
+  });
+  await using _other = await subscriber.watch('b', () => {});
+  const first = subscriber.watch('a', () => {});
+  await settled();
+  confirmations[0]?.();
+  const last = await first;
+  subscriber.reconnect();
+  await settled();
+  await last[Symbol.asyncDispose]();
+  let isConfirmed = false;
+  const next = subscriber
+    .watch('a', () => {})
+    .finally(() => {
+      isConfirmed = true;
+    });
+  await settled();
+  confirmations[1]?.();
+  await settled();
+  assert.equal(isConfirmed, false);
+  confirmations[2]?.();
+  await using _next = await next;
+});
+
+test('a watcher that comes just as the connection fails does not keep the others waiting', async () => {
+  let onClose = () => {};
+  const { subscriber } = subscriberWith([fail], 1_000, { close: () => onClose() });
+  const first = subscriber.watch('a', () => {});
+  const second = new Promise<AsyncDisposable>((resolve) => {
+    onClose = () => {
+      onClose = () => {};
+      resolve(subscriber.watch('a', () => {}));
+      subscriber.reconnect();
+    };
+  });
+  await using _second = await second;
+  await using _first = await first;
+});
