@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { build, type Plugin } from 'esbuild';
 import { defineConfig, type Options } from 'tsup';
@@ -90,6 +90,9 @@ const common: Options = {
   removeNodeProtocol: false,
   external: ['dlock-js'],
 };
+
+// The builds below run at the same time, so with tsup's `clean`, one would delete the files of another.
+rmSync('dist', { recursive: true, force: true });
 
 export default defineConfig([
   {
