@@ -10,6 +10,7 @@ export { locked, type Outcome } from './api/locked.js';
 export { once } from './api/once.js';
 export type { Run } from './api/run.js';
 export { type SettledOptions, settled } from './api/settled.js';
+export type { Duration, WithDurations } from './base/duration.js';
 export {
   AcquireTimeoutError,
   DlockError,

@@ -1,5 +1,7 @@
 /** `tryAcquire`, `acquire` and `adopt`. */
+
 import { clock, now } from '../base/clock.js';
+import type { WithDurations } from '../base/duration.js';
 import { AcquireTimeoutError } from '../base/errors.js';
 import { PendingExtensions } from '../base/give-back.js';
 import { lockNamed } from '../base/names.js';
@@ -39,7 +41,7 @@ import { LocalQueue } from '../waiting/local-queue.js';
 export async function tryAcquire(
   store: LockStore,
   name: string,
-  options?: LeaseOptions,
+  options?: WithDurations<LeaseOptions>,
 ): Promise<Lease | null> {
   return acquireOnce({ store, name }, resolveOptions(store, name, options, leaseOptions));
 }
@@ -59,7 +61,7 @@ export async function tryAcquire(
 export async function acquire(
   store: LockStore,
   name: string,
-  options?: AcquireOptions,
+  options?: WithDurations<AcquireOptions>,
 ): Promise<Lease> {
   const lock = { store, name };
   const resolved = resolveOptions(store, name, options, acquireOptions, Infinity);
@@ -91,7 +93,7 @@ export function timedOut(lock: Lock, { wait }: ResolvedOptions): AcquireTimeoutE
 export async function adopt(
   store: LockStore,
   ticket: LeaseTicket,
-  options?: Omit<LeaseOptions, 'limit'>,
+  options?: WithDurations<Omit<LeaseOptions, 'limit'>>,
 ): Promise<Lease | null> {
   const { name, token, ttl, fence, limit = 1 } = readTicket(ticket);
   const given = { ...options, ttl: options?.ttl ?? ttl };

@@ -3,6 +3,7 @@
 import { onAbort } from '../base/abort.js';
 import { requirements } from '../base/arguments.js';
 import { clock } from '../base/clock.js';
+import type { WithDurations } from '../base/duration.js';
 import { StoreError } from '../base/errors.js';
 import type { HeldLease } from '../lease/lease.js';
 import { HeldLeases, type Leases } from '../lease/leases.js';
@@ -41,7 +42,7 @@ import { acquireInLine, timedOut } from './acquire.js';
 export async function tryAcquireAll(
   store: LockStore,
   names: readonly string[],
-  options?: LeaseOptions,
+  options?: WithDurations<LeaseOptions>,
 ): Promise<Leases | null> {
   const wanted = readWanted(store, names, options, leaseOptions);
   const outcome = await acquireInOrder(store, wanted);
@@ -72,7 +73,7 @@ export async function tryAcquireAll(
 export async function acquireAll(
   store: LockStore,
   names: readonly string[],
-  options?: AcquireOptions,
+  options?: WithDurations<AcquireOptions>,
 ): Promise<Leases> {
   const wanted = readWanted(store, names, options, acquireOptions, Infinity);
   const outcome = await acquireInOrder(store, wanted);
@@ -90,7 +91,7 @@ interface Wanted {
 function readWanted(
   store: LockStore,
   names: readonly string[],
-  options: AcquireOptions | undefined,
+  options: WithDurations<AcquireOptions> | undefined,
   known: readonly string[],
   defaultWait?: number,
 ): Wanted {

@@ -2,6 +2,7 @@
 
 import { onAbort } from '../base/abort.js';
 import { clock } from '../base/clock.js';
+import type { WithDurations } from '../base/duration.js';
 import { causesOf, LeaseLostError, StoreError } from '../base/errors.js';
 import { growingPauses } from '../base/pauses.js';
 import type { Lease } from '../lease/lease.js';
@@ -46,7 +47,7 @@ export async function lead<T>(
   store: LockStore,
   name: string,
   body: (lease: Lease) => T | Promise<T>,
-  options?: LeadOptions,
+  options?: WithDurations<LeadOptions>,
 ): Promise<T> {
   checkLock(store, name);
   checkBody(name, body);

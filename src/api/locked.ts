@@ -1,7 +1,8 @@
 /** `locked`: runs a function under a lock. */
 
 import { asyncDispose } from '../base/dispose.js';
-import { warn } from '../base/events.js';
+import type { WithDurations } from '../base/duration.js';
+import { warn } from '../base/warnings.js';
 import type { Lease } from '../lease/lease.js';
 import { type AcquireOptions, checkBody, checkLock, resolveOptions } from '../lease/options.js';
 import type { LockStore } from '../store.js';
@@ -31,7 +32,7 @@ export async function locked<T>(
   store: LockStore,
   name: string,
   body: (lease: Lease) => T | Promise<T>,
-  options?: AcquireOptions,
+  options?: WithDurations<AcquireOptions>,
 ): Promise<Outcome<T>> {
   checkLock(store, name);
   checkBody(name, body);

@@ -1,7 +1,8 @@
 /** `once`: runs a function once for each period, on one of many servers. */
 
-import { checkTime } from '../base/arguments.js';
+import { readTime } from '../base/arguments.js';
 import { clock, pause } from '../base/clock.js';
+import type { WithDurations } from '../base/duration.js';
 import { LeaseLostError, StoreError } from '../base/errors.js';
 import { lockNamed, periodLock } from '../base/names.js';
 import { attempt, inTime } from '../lease/attempt.js';
@@ -71,15 +72,15 @@ export async function once<T>(
   name: string,
   period: string,
   body: (lease: Lease, run: Run) => T | Promise<T>,
-  options: OnceOptions = {},
+  options: WithDurations<OnceOptions> = {},
 ): Promise<Outcome<T, 'held' | 'done'>> {
   checkLock(store, name);
   checkPeriod(name, period);
   checkBody(name, body);
   const terms = resolveOptions(store, name, options, onceOptions);
-  const { retain = 24 * 3_600_000 } = options;
+  const { retain: retention = 24 * 3_600_000 } = options;
   checkRecording(name, store, body);
-  checkTime(lockNamed(name), 'retain', retain, 1, store.maxTtl);
+  const retain = readTime(lockNamed(name), 'retain', retention, 1, store.maxTtl);
   const taking = { ...terms, minHold: 0, maxHold: Infinity };
   const lease = await acquireInLine({ store, name }, taking);
   if (!lease) return { ran: false, reason: 'held' };

@@ -1,8 +1,8 @@
 /** `recordIn`: the body of `once` marks its period as done in its own transaction. */
 import { requirements } from '../base/arguments.js';
 import { StoreError } from '../base/errors.js';
-import { warn } from '../base/events.js';
 import { lockNamed, partsOf } from '../base/names.js';
+import { warn } from '../base/warnings.js';
 import type { Lease } from '../lease/lease.js';
 import { notOurs } from '../lease/losses.js';
 import { LockRequest } from '../lease/request.js';

@@ -2,8 +2,9 @@
 
 import { Alarm } from '../base/alarm.js';
 import { checkOptions } from '../base/arguments.js';
+import type { WithDurations } from '../base/duration.js';
 import { backgroundEnded } from '../lease/background.js';
-import { checkStore, checkWait } from '../lease/options.js';
+import { checkStore, readWait } from '../lease/options.js';
 import type { LockStore } from '../store.js';
 
 /** Options of `settled`. */
@@ -30,10 +31,13 @@ export interface SettledOptions {
  * @returns true if all background work has ended; false if some was left after `wait`.
  * @throws TypeError or RangeError for invalid arguments, and what a store's own `settled` throws.
  */
-export async function settled(store: LockStore, options: SettledOptions = {}): Promise<boolean> {
+export async function settled(
+  store: LockStore,
+  options: WithDurations<SettledOptions> = {},
+): Promise<boolean> {
   checkStore(store);
   checkOptions('settled', options, ['wait']);
-  const wait = checkWait('settled', options.wait ?? Infinity);
+  const wait = readWait('settled', options.wait ?? Infinity);
   return new Promise((resolve, reject) => {
     // Background work only keeps the process alive while a request is in flight. A caller of `settled` always does.
     const waitEnd = new Alarm(() => resolve(false), 'awaited');

@@ -1,5 +1,7 @@
 /** Checks arguments. A TypeError or RangeError says what was expected, and what was received. */
+import { type Duration, durationWarning, parseDuration } from './duration.js';
 import { shown } from './shown.js';
+import { warnOnce } from './warnings.js';
 
 type Must = (
   Failure: ErrorConstructor,
@@ -24,6 +26,28 @@ export function requirements(owner: Owner): Must {
 
 function wordsFor(owner: Owner): string {
   return typeof owner === 'string' ? owner : owner();
+}
+
+/** The milliseconds of a time that may be text. It does not check their range. */
+export function millisecondsOf(owner: Owner, option: string, time: Duration): number {
+  if (typeof time === 'number') return time;
+  const ms = typeof time === 'string' ? parseDuration(time) : undefined;
+  const requirement = 'be a number of milliseconds, or text such as "30s"';
+  requirements(owner)(TypeError, ms !== undefined, option, requirement, time);
+  const warning = durationWarning(option, time);
+  if (warning) warnOnce(warning, 'DLOCK_AMBIGUOUS_DURATION');
+  return ms as number;
+}
+
+/** Reads a time that may be text, and checks it. */
+export function readTime(
+  owner: Owner,
+  option: string,
+  time: Duration,
+  least: number,
+  most?: number,
+): number {
+  return checkTime(owner, option, millisecondsOf(owner, option, time), least, most);
 }
 
 /** Checks a time in milliseconds. `most` is the store's limit, if it has one. */

@@ -126,8 +126,8 @@ function reasonBehind(path: readonly unknown[]): string {
   if (typeof code === 'string' && code !== '') return code;
   if (cause !== undefined && !path.includes(cause)) return reasonBehind([...path, cause]);
   // Not by `instanceof`, since each context of node:vm has an Error class of its own.
-  const text = shown(error);
-  return text === '[object Error]' ? ((error as Error).constructor?.name ?? text) : text;
+  const isError = Object.prototype.toString.call(error) === '[object Error]';
+  return (isError && (error as Error).constructor?.name) || shown(error);
 }
 
 /**

@@ -118,8 +118,3 @@ export function publish<E extends EventName>(
   const about = { name: lock, period, ...holder, limit };
   listeners.publish({ ...about, ...details(now()) });
 }
-
-/** Tells the operator about trouble that no caller hears of, by `process.emitWarning`. */
-export function warn(message: string, code: string): void {
-  process.emitWarning(message, { type: 'DlockWarning', code });
-}

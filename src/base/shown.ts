@@ -10,5 +10,21 @@ export function shown(value: unknown): string {
     const start = value.slice(0, 1_000).replace(/:\/\/.*@/s, '://***@');
     return JSON.stringify(start.slice(0, 100));
   }
-  return Object(value) === value ? Object.prototype.toString.call(value) : String(value);
+  if (typeof value === 'function') return 'a function';
+  return typeof value === 'object' && value !== null ? described(value) : String(value);
+}
+
+/** An object by its class, or else by its first keys. Never by its values, which may be passwords. */
+function described(object: object): string {
+  try {
+    if (Array.isArray(object)) return object.length > 0 ? 'an array' : 'an empty array';
+    const type = Object.getPrototypeOf(object)?.constructor?.name;
+    if (type === 'Promise') return 'a promise (is an await missing?)';
+    if (type && type !== 'Object') return `an instance of ${type}`;
+    const keys = Object.keys(object);
+    if (keys.length === 0) return 'an empty object';
+    return `an object with ${keys.slice(0, 4).map(shown).join(', ')}${keys.length > 4 ? ', ...' : ''}`;
+  } catch {
+    return 'an object that cannot be read';
+  }
 }

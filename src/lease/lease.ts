@@ -1,11 +1,14 @@
 /** A lease as its caller sees it. `state.ts` keeps it alive. */
+
 import type { InspectOptions, inspect } from 'node:util';
-import { checkOptions, checkTime } from '../base/arguments.js';
+import { checkOptions, readTime } from '../base/arguments.js';
 import { clock, type Moment, now, pause } from '../base/clock.js';
 import { asyncDispose } from '../base/dispose.js';
-import { publish, warn } from '../base/events.js';
+import type { Duration } from '../base/duration.js';
+import { publish } from '../base/events.js';
 import { lockNamed } from '../base/names.js';
 import { growingPauses } from '../base/pauses.js';
+import { warn } from '../base/warnings.js';
 import type { ResolvedOptions } from './options.js';
 import type { LockRequest } from './request.js';
 import { dropListeners, signalOf } from './signals.js';
@@ -51,7 +54,7 @@ export interface Lease extends AsyncDisposable {
    * @throws {@link StoreError} if the outcome is unknown. The lease then expires at its old time or at the new one,
    * whichever is earlier.
    */
-  extend(ttl?: number): Promise<void>;
+  extend(ttl?: Duration): Promise<void>;
   /**
    * Releases the lock, which stays taken until its `minHold` has passed. A second call returns the result of the first,
    * without a request.
@@ -61,7 +64,7 @@ export interface Lease extends AsyncDisposable {
    * @throws {@link StoreError} if the outcome is unknown. The lock then becomes free after its ttl at the latest, or
    * after `after` or `minHold`, if that is longer.
    */
-  release(options?: { after?: number | undefined }): Promise<boolean>;
+  release(options?: { after?: Duration | undefined }): Promise<boolean>;
   /**
    * Hands the lease over to another process, which must call `adopt` with the ticket before the lease expires. This
    * process no longer renews the lease; `await using` does nothing, and `release` returns true without a request.
@@ -136,18 +139,17 @@ export class HeldLease implements Lease {
     this.#state.assertHeld();
   }
 
-  async extend(ttl?: number): Promise<void> {
-    if (ttl !== undefined) {
-      checkTime(lockNamed(this.name), 'ttl', ttl, 1, this.#request.store.maxTtl);
-    }
-    await this.#state.extend(ttl);
+  async extend(ttl?: Duration): Promise<void> {
+    const { maxTtl } = this.#request.store;
+    const ms = ttl === undefined ? ttl : readTime(lockNamed(this.name), 'ttl', ttl, 1, maxTtl);
+    await this.#state.extend(ms);
   }
 
-  async release(options: { after?: number | undefined } = {}): Promise<boolean> {
+  async release(options: { after?: Duration | undefined } = {}): Promise<boolean> {
     const lock = () => lockNamed(this.name);
     checkOptions(lock, options, ['after']);
-    const { after = 0 } = options;
-    checkTime(lock, 'after', after, 0, this.#request.store.maxTtl);
+    const { after: time = 0 } = options;
+    const after = readTime(lock, 'after', time, 0, this.#request.store.maxTtl);
     this.#release ??= this.#releaseOnce(after);
     try {
       return await this.#release;

@@ -1,6 +1,8 @@
 /** Several leases that were acquired together, and are released together. */
+
 import type { InspectOptions, inspect } from 'node:util';
 import { asyncDispose } from '../base/dispose.js';
+import type { Duration } from '../base/duration.js';
 import { lockNamed } from '../base/names.js';
 import type { Lease } from './lease.js';
 import { dropListeners, signalOf } from './signals.js';
@@ -25,7 +27,7 @@ export interface Leases extends AsyncDisposable, Iterable<Lease> {
    * Extends all leases, in parallel: see {@link Lease.extend}. If one fails, it rejects with that error, and the others
    * may or may not have been extended.
    */
-  extend(ttl?: number): Promise<void>;
+  extend(ttl?: Duration): Promise<void>;
   /**
    * Releases all locks, in parallel. A second call returns the result of the first, without a request.
    *
@@ -33,7 +35,7 @@ export interface Leases extends AsyncDisposable, Iterable<Lease> {
    * @returns true if all of them were still held; false if at least one had been lost before.
    * @throws {@link StoreError} if the outcome of at least one is unknown. All of them were requested nevertheless.
    */
-  release(options?: { after?: number | undefined }): Promise<boolean>;
+  release(options?: { after?: Duration | undefined }): Promise<boolean>;
   /**
    * The lease on one of the locks, for its `fence` or `handOver`, for instance.
    *
@@ -75,11 +77,11 @@ export class HeldLeases implements Leases {
     for (const lease of this.#leases) lease.assertHeld();
   }
 
-  async extend(ttl?: number): Promise<void> {
+  async extend(ttl?: Duration): Promise<void> {
     await Promise.all(this.#leases.map((lease) => lease.extend(ttl)));
   }
 
-  async release(options?: { after?: number | undefined }): Promise<boolean> {
+  async release(options?: { after?: Duration | undefined }): Promise<boolean> {
     const releases = this.#leases.map((lease) => lease.release(options));
     await Promise.allSettled(releases);
     this.#silence();

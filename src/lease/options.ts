@@ -1,14 +1,18 @@
 /**
  * The options of all functions that take a lock, with their defaults and limits. They are checked before any request.
  */
+
 import {
   checkLimit,
   checkOptions,
   checkTime,
+  millisecondsOf,
   type Owner,
+  readTime,
   requirements,
 } from '../base/arguments.js';
 import { longestTimer } from '../base/clock.js';
+import type { Duration, WithDurations } from '../base/duration.js';
 import { checkLength, checkName, lockNamed } from '../base/names.js';
 import { shown } from '../base/shown.js';
 import type { LockStore } from '../store.js';
@@ -110,7 +114,7 @@ export const defaults = { ttl: 30_000, timeout: 5_000 };
 export function resolveOptions(
   store: LockStore,
   name: string,
-  options: AcquireOptions = {},
+  options: WithDurations<AcquireOptions> = {},
   known: readonly string[] = acquireOptions,
   defaultWait = 0,
 ): ResolvedOptions {
@@ -118,13 +122,13 @@ export function resolveOptions(
   const lock = () => lockNamed(name);
   const must = requirements(lock);
   checkOptions(lock, options, known);
-  const { renew = true, minHold = 0, maxHold = Infinity } = options;
-  const { signal, limit = 1, wait = defaultWait } = options;
+  const { renew = true, minHold: shortest = 0, maxHold: longest = Infinity } = options;
+  const { signal, limit = 1, wait: patience = defaultWait } = options;
   const { maxTtl } = store;
-  const ttl = checkTime(lock, 'ttl', options.ttl ?? store.ttl ?? defaults.ttl, 1, maxTtl);
+  const ttl = readTime(lock, 'ttl', options.ttl ?? store.ttl ?? defaults.ttl, 1, maxTtl);
   const timeout = checkTime(lock, 'timeout', store.timeout ?? defaults.timeout, 1, longestTimer);
-  checkTime(lock, 'minHold', minHold, 0, maxTtl);
-  if (maxHold !== Infinity) checkTime(lock, 'maxHold', maxHold, 1);
+  const minHold = readTime(lock, 'minHold', shortest, 0, maxTtl);
+  const maxHold = longest === Infinity ? longest : readTime(lock, 'maxHold', longest, 1);
   must(TypeError, typeof renew === 'boolean', 'renew', 'be a boolean', renew);
   if (minHold > 0) {
     const least = `be at least the minHold of ${minHold} ms`;
@@ -135,7 +139,7 @@ export function resolveOptions(
   const isSignal = signal === undefined || signal instanceof AbortSignal;
   must(TypeError, isSignal, 'signal', 'be an AbortSignal', signal);
   if (checkLimit(lock, 'limit', limit) > 1) checkSharing(lock, store, limit);
-  checkWait(lock, wait);
+  const wait = readWait(lock, patience);
   return { ttl: Math.min(ttl, maxHold), renew, minHold, maxHold, timeout, signal, limit, wait };
 }
 
@@ -160,10 +164,10 @@ function checkSharing(lock: Owner, { acquireShared, limits }: LockStore, limit: 
   must(TypeError, isKept, 'limit', 'be 1 or Infinity, since the store cannot count', limit);
 }
 
-/** Checks a time that may be Infinity. */
-export function checkWait(owner: Owner, wait: number): number {
+/** Reads a time that may be Infinity. */
+export function readWait(owner: Owner, time: Duration): number {
   const must = requirements(owner);
-  must(TypeError, typeof wait === 'number', 'wait', 'be a number of milliseconds', wait);
+  const wait = millisecondsOf(owner, 'wait', time);
   must(RangeError, wait >= 0, 'wait', 'be at least 0', wait);
   return wait;
 }

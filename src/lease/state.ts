@@ -5,8 +5,9 @@
 import { Alarm } from '../base/alarm.js';
 import { type Moment, now } from '../base/clock.js';
 import type { LeaseLostError } from '../base/errors.js';
-import { publish, warn } from '../base/events.js';
+import { publish } from '../base/events.js';
 import { lockNamed } from '../base/names.js';
+import { warn } from '../base/warnings.js';
 import { type LocalLease, LocalLock } from './local-locks.js';
 import { expired, givenAway, heldTooLong, notOurs } from './losses.js';
 import type { LockRequest } from './request.js';

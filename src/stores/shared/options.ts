@@ -1,6 +1,8 @@
 /** The options that all stores share, their defaults, and the checks in the constructors. */
-import { checkOptions, checkTime, requirements } from '../../base/arguments.js';
+
+import { checkOptions, readTime, requirements } from '../../base/arguments.js';
 import { longestTimer } from '../../base/clock.js';
+import type { WithDurations } from '../../base/duration.js';
 
 export interface StoreOptions {
   /** Time to live of a lease that specifies none, in milliseconds. Default: 30 000, or the store's limit. */
@@ -43,17 +45,19 @@ export interface Limits {
  */
 export function readOptions(
   store: string,
-  options: KeyedStoreOptions = {},
+  options: WithDurations<KeyedStoreOptions> = {},
   { maxTtl = Number.MAX_SAFE_INTEGER, prefix: prefixes, others = [] }: Limits = {},
 ): typeof defaults {
   const known = [...(prefixes ? ['prefix'] : []), 'ttl', 'timeout', ...others];
   checkOptions(store, options, known);
   const { prefix = defaults.prefix, timeout = defaults.timeout } = options;
   const { ttl = Math.min(defaults.ttl, maxTtl) } = options;
-  checkTime(store, 'ttl', ttl, 1, maxTtl);
-  checkTime(store, 'timeout', timeout, 1, longestTimer);
+  const times = {
+    ttl: readTime(store, 'ttl', ttl, 1, maxTtl),
+    timeout: readTime(store, 'timeout', timeout, 1, longestTimer),
+  };
   const must = requirements(store);
   must(TypeError, typeof prefix === 'string', 'prefix', 'be a string', prefix);
   must(RangeError, prefixes?.allowed.test(prefix) ?? true, 'prefix', `${prefixes?.rule}`, prefix);
-  return { prefix, ttl, timeout };
+  return { prefix, ...times };
 }
