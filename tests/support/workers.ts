@@ -2,7 +2,6 @@
  * Runs a TypeScript or JavaScript file in a process of its own, with a channel for messages. The file is compiled only
  * once, so that each process starts as fast as plain Node.js.
  */
-import assert from 'node:assert/strict';
 import { type ChildProcess, type ForkOptions, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync } from 'node:fs';
@@ -68,11 +67,9 @@ function bundle(source: string): string {
   return join(directory, `${name}.mjs`);
 }
 
-/** The URL of a module of `tests/support` that `run.js` has compiled, for plain Node.js to import. */
+/** Compiles a module of `tests/support`, and returns a URL that plain Node.js can import. */
 export function built(module: string): string {
-  const directory =
-    process.env.DLOCK_TESTS_BUILT ?? assert.fail('run tests by tests/support/run.js');
-  return pathToFileURL(join(directory, 'tests/support', `${module}.mjs`)).href;
+  return pathToFileURL(compile(new URL(`${module}.ts`, import.meta.url))).href;
 }
 
 /** The directory of the package to which the source belongs. */

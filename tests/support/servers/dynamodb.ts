@@ -18,9 +18,7 @@ export function localConfig(port: number) {
 const dynalite: Runnable = {
   program: process.execPath,
   arguments: (host, port) => {
-    // In the package to which the tests belong.
-    const packages = createRequire(`${process.env.DLOCK_TESTS_BUILT}/`);
-    const program = packages.resolve('dynalite/cli.js');
+    const program = createRequire(import.meta.url).resolve('dynalite/cli.js');
     return [program, ...`--host ${host} --port ${port} --createTableMs 0`.split(' ')];
   },
   async isUp(port) {
