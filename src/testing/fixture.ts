@@ -47,14 +47,17 @@ export interface StoreFixture {
   close?(): Promise<void> | void;
 }
 
+/** An optional feature of a store, named after its option. `limit`: sharing with a finite limit. */
+export type Feature = 'fence' | 'watch' | 'queue' | 'sharing' | 'limit' | 'persistent';
+
 /** A test that is the same for every store. */
 export interface Case {
   /** Public: users pass it to `skip`. */
   title: string;
   /** Set if the result can depend on the client or the topology. */
   essential?: true;
-  /** Set if the case does not need a finite limit of holders. */
-  unlimited?: true;
+  /** What the store must offer, beyond what all cases of the chapter require. Otherwise the case is skipped. */
+  requires?: readonly Feature[];
   run(context: Context): Promise<void>;
 }
 
@@ -73,7 +76,7 @@ export interface Context extends Required<Pick<StoreUnderTest, 'step' | 'fence' 
   lock: string;
 }
 
-/** The ttl of locks whose expiry a case waits for, in milliseconds. Answers take less time, even on a busy machine. */
+/** The ttl of locks whose expiry a case waits for, in milliseconds. */
 export const short = 1_000;
 
 /**
@@ -112,15 +115,17 @@ export async function isFree(store: LockStore, lock: string): Promise<boolean> {
   return lease !== null;
 }
 
-/** Polls until a condition holds. Fails after `limit` milliseconds. */
+/** Polls until a condition holds. Fails if a check that began after `limit` milliseconds finds it false. */
 export async function eventually(
   what: string,
   holds: () => boolean | Promise<boolean>,
-  limit = 15_000,
+  limit = 30_000,
 ): Promise<void> {
   const end = performance.now() + limit;
-  while (!(await holds())) {
-    if (performance.now() > end) assert.fail(`${what}: not within ${limit} ms`);
+  for (;;) {
+    const isLast = performance.now() > end;
+    if (await holds()) return;
+    if (isLast) assert.fail(`${what}: not within ${limit} ms`);
     await delay(10);
   }
 }

@@ -10,19 +10,22 @@ import { basics } from './cases/basics.js';
 import { connections } from './cases/connections.js';
 import { expiry } from './cases/expiry.js';
 import { extension } from './cases/extension.js';
-import { inTurn } from './cases/fairness.js';
+import { fairness } from './cases/fairness.js';
 import { names } from './cases/names.js';
 import { persistence } from './cases/persistence.js';
 import { repeats } from './cases/repeats.js';
-import { together } from './cases/shared-locks.js';
+import { sharedLocks } from './cases/shared-locks.js';
 import { waiting } from './cases/waiting.js';
 import { watching } from './cases/watching.js';
-import type { Case, Context, StoreFixture, StoreUnderTest } from './fixture.js';
+import type { Case, Context, Feature, StoreFixture, StoreUnderTest } from './fixture.js';
 import { formerTitles } from './former.js';
-import { Pulse, steadily } from './pulse.js';
 import { type CaseContext, runCase } from './run-case.js';
+import { repeatIfLate } from './timing.js';
 
 export type { StoreFixture, StoreUnderTest } from './fixture.js';
+
+const requiring = (feature: Feature, chapter: Case[]): Case[] =>
+  chapter.map((each) => ({ ...each, requires: [feature, ...(each.requires ?? [])] }));
 
 /** Fast cases, which run one after the other. */
 const quick: Record<string, Case[]> = {
@@ -38,17 +41,19 @@ const slow: Record<string, Case[]> = {
   'Many connections': connections,
   Waiting: waiting,
   Watching: watching,
-  'Queue of waiting processes': inTurn,
-  'Several holders': together,
+  'Queue of waiting processes': requiring('queue', fairness),
+  'Several holders': requiring('sharing', sharedLocks),
 };
 
 /** Cases that restart the server. They run last, since a restart would disturb the others. */
-const restarting: Record<string, Case[]> = { 'Restart of the server': persistence };
+const restarting: Record<string, Case[]> = {
+  'Restart of the server': requiring('persistent', persistence),
+};
 
 /**
  * Declares the tests of a store. Call it at the top level of a test file. About thirty cases run in parallel, each with
- * its own lock, and each may take up to a minute. If a case about time fails while the store needs more than 0.4 s to
- * grant a lock, the case is repeated, up to five times, with a diagnostic message.
+ * its own lock. Cases about a feature that the store lacks are reported as skipped. A case in which the store was only
+ * late is repeated, up to five times, with a diagnostic message. Any other failure, such as a second holder, is final.
  *
  * ```ts
  * testStore({ name: 'OwnStore', create: () => ({ store: new OwnStore() }), watch: false });
@@ -65,10 +70,17 @@ export function testStore(subject: StoreUnderTest): void {
   if (cases !== 'all' && cases !== 'essential')
     throw new RangeError(`cases is 'all' or 'essential', not ${JSON.stringify(cases)}`);
   assertKnown(Object.keys(skip));
+  const lacks: Record<Feature, string | false> = {
+    fence: !fence && 'the store has no fences',
+    watch: !watch && 'the store has no watch',
+    queue: !queue && 'the store has no queue',
+    sharing: !sharing && 'the store has no shared locks',
+    limit: sharing !== true && 'the store cannot limit the number of holders',
+    persistent: !persistent && 'the store is not declared persistent',
+  };
 
   describe(name, () => {
     let fixture: StoreFixture;
-    let pulse: Pulse | undefined;
     let keepAlive: NodeJS.Timeout | undefined;
     before(async () => {
       // The timers of a lease do not keep the process alive, and neither does everything that `create` may wait for.
@@ -86,28 +98,18 @@ export function testStore(subject: StoreUnderTest): void {
       clearInterval(keepAlive);
       await fixture?.close?.();
     });
-    /** The cases of a chapter that apply to this store. */
-    const select = (chapter: Case[]) => {
-      if (chapter === inTurn && !queue) return [];
-      if (chapter === persistence && !persistent) return [];
-      if (chapter === together && !sharing) return [];
-      const onlyUnlimited = chapter === together && sharing === 'unlimited';
-      return chapter.filter(
-        ({ essential, unlimited }) =>
-          (cases === 'all' || essential) && (!onlyUnlimited || unlimited),
-      );
-    };
     const declare = (chapters: Record<string, Case[]>, concurrency: number) => {
       for (const [heading, chapter] of Object.entries(chapters)) {
-        const selected = select(chapter);
+        const selected = chapter.filter(({ essential }) => cases === 'all' || essential);
         if (selected.length === 0) continue;
         describe(heading, { concurrency }, () => {
-          for (const { title, run } of selected) {
-            test(title, { skip: skip[title] ?? false, timeout: 60_000 }, async (t) => {
+          for (const { title, run, requires = [] } of selected) {
+            const reason = skip[title] || requires.map((feature) => lacks[feature]).find(Boolean);
+            test(title, { skip: reason ?? false, timeout: 120_000 }, async (t) => {
               const runOnce = () => runCase(run, contextOf(fixture, { step, fence, watch }, title));
-              const onRepeat = (error: unknown) =>
-                t.diagnostic(`repeats the case, since the store was too slow: ${error}`);
-              await steadily(pulse, runOnce, onRepeat);
+              await repeatIfLate(runOnce, (error) =>
+                t.diagnostic(`Repeats the case after ${error}`),
+              );
             });
           }
         });
@@ -117,16 +119,7 @@ export function testStore(subject: StoreUnderTest): void {
       assert.equal(fixture.store.acquireShared !== undefined, sharing !== false, 'sharing');
     });
     declare(quick, 1);
-    describe('Cases that take time', { concurrency: true }, () => {
-      before(() => {
-        pulse = new Pulse(fixture.store, uniqueName('pulse'));
-      });
-      after(async () => {
-        await pulse?.stop();
-        pulse = undefined;
-      });
-      declare(slow, 4);
-    });
+    describe('Cases that take time', { concurrency: true }, () => declare(slow, 4));
     declare(restarting, 1);
   });
 }

@@ -1,7 +1,7 @@
 /** Runs a case, and then ends the watches and waits that it has started. */
 import type { Case, Context } from './fixture.js';
 
-/** The part of the context that stays the same if a case is repeated. */
+/** The part of the context that needs no clean-up. */
 export type CaseContext = Omit<Context, 'watchLock' | 'meanwhile'>;
 
 /** Also cleans up after a case that fails. Otherwise its watches and waits would keep the test process alive. */

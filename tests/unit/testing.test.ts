@@ -1,5 +1,6 @@
 /** The conformance suite: the arguments that it rejects, and the broken stores that each case must notice. */
 import assert from 'node:assert/strict';
+import { text } from 'node:stream/consumers';
 import { describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Attempt, acquire, type LockStore, tryAcquire } from '../../src/index.js';
@@ -7,14 +8,15 @@ import { MemoryStore } from '../../src/stores/memory/index.js';
 import { basics } from '../../src/testing/cases/basics.js';
 import { connections } from '../../src/testing/cases/connections.js';
 import { expiry } from '../../src/testing/cases/expiry.js';
-import { inTurn } from '../../src/testing/cases/fairness.js';
+import { fairness } from '../../src/testing/cases/fairness.js';
 import { persistence } from '../../src/testing/cases/persistence.js';
 import { repeats } from '../../src/testing/cases/repeats.js';
+import { reservations } from '../../src/testing/cases/reservations.js';
 import { watching } from '../../src/testing/cases/watching.js';
-import { altered, eventually } from '../../src/testing/fixture.js';
+import { altered } from '../../src/testing/fixture.js';
 import { testStore } from '../../src/testing/index.js';
-import { Pulse, steadily } from '../../src/testing/pulse.js';
 import { type CaseContext, runCase } from '../../src/testing/run-case.js';
+import { LateError, repeatIfLate, Validity } from '../../src/testing/timing.js';
 import { ended, forkWorker } from '../support/workers.js';
 
 const create = () => ({ store: new MemoryStore() });
@@ -49,21 +51,31 @@ test('testStore rejects an unknown kind of cases', () => {
   });
 });
 
-/** Runs the cases of a suite whose titles match `pattern`, and returns the exit code. */
-function runFiltered(pattern: string) {
+/** Runs the cases of a faulty store whose titles match `pattern`. */
+async function runFiltered(pattern: string) {
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  const file = new URL('../support/workers/filtered-suite.ts', import.meta.url);
-  const execArgv = [`--test-name-pattern=${pattern}`];
-  return ended(forkWorker(file, [], { env, execArgv, silent: true }));
+  const file = new URL('./workers/faulty-suite.ts', import.meta.url);
+  const execArgv = [`--test-name-pattern=${pattern}`, '--test-reporter=tap'];
+  const worker = forkWorker(file, [], { env, execArgv, silent: true });
+  return { output: await text(worker.stdout ?? assert.fail()), code: await ended(worker) };
 }
 
 // Node.js 22 and later run no hooks then.
-test('a test file ends if a filter leaves out all cases', { timeout: 60_000 }, async () => {
-  assert.equal(await runFiltered('no such case'), 0);
+test('a test file ends if a filter leaves out all cases', async () => {
+  assert.equal((await runFiltered('no such case')).code, 0);
 });
 
-test('`create` may wait for something that does not keep the process alive', async () => {
-  assert.equal(await runFiltered('the store has acquireShared'), 0);
+test('cases that do not apply are reported as skipped, with the reason', async () => {
+  const { code, output } = await runFiltered('has acquireShared|keeps its place|begins to watch');
+  assert.equal(code, 0);
+  assert.match(output, /keeps its place # SKIP the store has no queue/);
+  assert.match(output, /having asked # SKIP the store has no watch/);
+});
+
+test('a store that grants a lock twice fails, even if it stalls and does so only once', async () => {
+  const { code, output } = await runFiltered('nobody has ever held');
+  assert.equal(code, 1);
+  assert.match(output, /2 of 20 were granted/);
 });
 
 test('a watch that cannot be ended does not keep a case from ending the others', async () => {
@@ -88,7 +100,7 @@ const cases = [
   ...expiry,
   ...connections,
   ...repeats,
-  ...inTurn,
+  ...fairness,
   ...watching,
   ...persistence,
 ];
@@ -129,36 +141,14 @@ test('a case that fails ends its pending waits', async () => {
   await assert.rejects(async () => waiting, /The case is over/);
 });
 
-test('a case that fails while its store hangs is repeated, at most five times', async () => {
-  let isStill = false;
-  const memory = new MemoryStore();
-  const store = altered(memory, {
-    async acquire(...request) {
-      while (isStill) await delay(10);
-      return memory.acquire(...request);
-    },
-  });
-  const pulse = new Pulse(store, 'pulse');
-  /** Returns how often a case runs that fails `times` times. With `still`, the store hangs meanwhile. */
-  const runs = async (times: number, still: boolean): Promise<number> => {
-    let count = 0;
-    const run = async () => {
-      count += 1;
-      isStill = still;
-      if (still) await eventually('it is noticed', () => pulse.hasStalledSince(performance.now()));
-      isStill = false;
-      if (count <= times) throw new RangeError('of the case');
-    };
-    const again = (error: unknown) => assert.ok(error instanceof RangeError);
-    await steadily(pulse, run, again).catch((error) => assert.ok(error instanceof RangeError));
-    await eventually('it goes on', () => !pulse.hasStalledSince(performance.now()));
-    return count;
-  };
-  assert.equal(await runs(5, true), 6);
-  assert.equal(await runs(6, true), 6);
-  assert.equal(await runs(1, false), 1);
-  assert.equal(await runs(0, true), 1);
-  await pulse.stop();
+test('a late case is repeated five times, and then fails', async (t) => {
+  const late = t.mock.fn(async () => new Validity(0).expect(true, false));
+  await assert.rejects(
+    repeatIfLate(late, () => {}),
+    LateError,
+  );
+  assert.equal(late.mock.callCount(), 6);
+  assert.throws(() => new Validity(60_000).expect(true, false), { code: 'ERR_ASSERTION' });
 });
 
 test('a case closes its watches when it ends, even if it fails', async () => {
@@ -176,12 +166,13 @@ test('a case closes its watches when it ends, even if it fails', async () => {
       };
     },
   });
-  const title = 'a token that asks again keeps its place';
+  const title =
+    'a lock that was watched before anybody held it is granted to whoever could wait for it';
   await run(title, store);
   assert.equal(watches, 0);
   const failing = altered(store, {
     async acquire(...request) {
-      assert.equal(watches, 2);
+      assert.equal(watches, 1);
       throw new RangeError(`of ${request[0]}`);
     },
   });
@@ -291,7 +282,7 @@ const broken: readonly Broken[] = [
     wakingTheRefused(),
   ],
   [
-    'a remaining time of less than 20 ms is not reported',
+    'a remaining time is not always reported',
     'the first behind a promise is always told how long it still lasts, or never',
     forgettingTheEnd(),
   ],
@@ -304,11 +295,34 @@ const broken: readonly Broken[] = [
   ),
 ];
 
+describe('a correct store that stalls for longer than a ttl passes', { concurrency: true }, () => {
+  for (const { title } of [...expiry, ...reservations]) {
+    test(title, async () => {
+      let stall = 1_200;
+      const stalling = (store: LockStore) =>
+        altered(store, {
+          async release(...request) {
+            const isReleased = await store.release(...request);
+            await delay(stall);
+            return isReleased;
+          },
+          acquire: (name, token, ttl, patience) =>
+            store.acquire(name, token, ttl, patience).finally(() => delay(ttl < stall ? stall : 0)),
+        });
+      await repeatIfLate(
+        () => run(title, stalling(new MemoryStore())),
+        () => {
+          stall = 0;
+        },
+      );
+    });
+  }
+});
+
 describe('the conformance suite notices a broken store', { concurrency: true }, () => {
   for (const [what, title, store, restart] of broken) {
     test(`${what}: ${title}`, async () => {
-      await assert.rejects(run(title, store, restart), { code: 'ERR_ASSERTION' });
-      await run(title, new MemoryStore());
+      await assert.rejects(run(title, store, restart), { name: /^(Assertion|Late)Error$/ });
     });
   }
 });
@@ -324,16 +338,14 @@ function lengthening(method: 'acquire' | 'acquireShared'): LockStore {
   });
 }
 
-/** Like a database that counts changed rows: setting the same expiry, in whole milliseconds, is no change. */
+/** Like a database that counts changed rows: of simultaneous extensions, only the first changes the expiry. */
 function tellingChanges(): LockStore {
   const store = new MemoryStore();
-  let last = 0;
+  let pending = 0;
   return altered(store, {
     async extend(name, token, ttl) {
-      const end = Math.floor(performance.now()) + ttl;
-      const isChanged = end !== last;
-      last = end;
-      return (await store.extend(name, token, ttl)) && isChanged;
+      const isChanged = pending++ === 0;
+      return (await store.extend(name, token, ttl).finally(() => pending--)) && isChanged;
     },
   });
 }
@@ -365,14 +377,15 @@ function cutting(cut: (token: string) => string): LockStore {
   });
 }
 
-/** Like a store that rounds the remaining time down, and treats 0 as unknown. */
+/** Ends a reservation with two refusals, like a store that rounds the last millisecond down to "unknown". */
 function forgettingTheEnd(): LockStore {
   const store = new MemoryStore();
+  const times = [undefined, 1];
   return altered(store, {
-    async acquire(...request) {
-      const attempt = await store.acquire(...request);
-      if (attempt.granted || Number(attempt.retryAfter) > 20) return attempt;
-      return { ...attempt, retryAfter: undefined };
+    async acquire(name, token, ttl, patience) {
+      const attempt = await store.acquire(name, token, ttl, patience);
+      const isEnding = attempt.granted && patience !== undefined && times.length > 0;
+      return isEnding ? { granted: false, retryAfter: times.pop() } : attempt;
     },
   });
 }

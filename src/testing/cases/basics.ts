@@ -36,7 +36,7 @@ export const basics: Case[] = [
     title: 'a second holder is refused, and that changes neither the holder nor its life',
     essential: true,
     async run({ store, other, lock, step }) {
-      const ttl = 10_000;
+      const ttl = 60_000;
       const lease = await tryAcquire(store, lock, { ttl, renew: false });
       assert.ok(lease);
       const remaining: number[] = [];

@@ -1,37 +1,25 @@
 /** Cases about locks that expire. */
 import assert from 'node:assert/strict';
-import { tryAcquire } from 'dlock-js';
-import {
-  assertFree,
-  assertTaken,
-  type Case,
-  short,
-  slack,
-  takeWhenFree,
-  thief,
-} from '../fixture.js';
+import type { Lease } from 'dlock-js';
+import { assertFree, assertTaken, type Case, short, takeWhenFree, thief } from '../fixture.js';
+import { assertExpires, shortLease } from '../timing.js';
 
 export const expiry: Case[] = [
   {
     title: 'without renewal: free after the ttl, and never before the deadline of the lease',
     essential: true,
-    async run({ store, other, lock, step }) {
-      const lease = await tryAcquire(store, lock, { ttl: short, renew: false });
-      assert.ok(lease?.held);
-      const start = performance.now();
-      await takeWhenFree(other, lock, thief, ({ granted }) => {
-        if (granted) assert.equal(lease.held, false, 'two held the lock at once');
-      });
-      const life = performance.now() - start;
-      assert.ok(life < short + 3 * step + slack, `it expired after ${life} ms`);
-      await other.release(lock, thief);
+    async run(context) {
+      let lease: Lease;
+      const take = async () => {
+        lease = await shortLease(context.store, context.lock);
+      };
+      await assertExpires(context, take, () => assert.ok(!lease.held, 'two held the lock at once'));
     },
   },
   {
     title: 'released after it expired, while another holds: the other keeps the lock',
     async run({ store, other, lock }) {
-      const lease = await tryAcquire(store, lock, { ttl: short, renew: false });
-      assert.ok(lease);
+      const lease = await shortLease(store, lock);
       await takeWhenFree(other, lock, thief);
       assert.equal(await lease.release(), false);
       await lease[Symbol.asyncDispose]();

@@ -2,32 +2,30 @@
 import assert from 'node:assert/strict';
 import { LeaseLostError, tryAcquire } from 'dlock-js';
 import { assertFree, type Case, short, takeWhenFree, thief } from '../fixture.js';
+import { assertExpires, shortLease } from '../timing.js';
 
 export const extension: Case[] = [
   {
     title: 'an extension sets the whole ttl from now, up or down, and adds nothing',
     essential: true,
     async run({ store, other, lock, step }) {
-      const life = Math.max(short, 2 * step);
-      const lease = await tryAcquire(store, lock, { ttl: 5_000, renew: false });
+      const lease = await tryAcquire(store, lock, { ttl: 30_000, renew: false });
       assert.ok(lease);
       await lease.extend(60_000);
-      assert.ok(lease.remaining > 50_000 && lease.remaining <= 60_000);
+      assert.ok(lease.remaining > 30_000 && lease.remaining <= 60_000);
       await lease.extend();
-      assert.ok(lease.remaining > 50_000 && lease.remaining <= 60_000);
-      await lease.extend(life);
-      assert.ok(lease.remaining <= life);
-      await takeWhenFree(other, lock, thief);
-      assert.equal(lease.held, false);
-      await other.release(lock, thief);
+      assert.ok(lease.remaining > 30_000 && lease.remaining <= 60_000);
+      await assertExpires({ other, lock, step }, async () => {
+        assert.equal(await store.extend(lock, lease.token, short), true);
+      });
+      assert.equal(await lease.release(), false);
     },
   },
   {
     title: 'an extension after the expiry fails and creates nothing',
     essential: true,
     async run({ store, other, lock }) {
-      const lease = await tryAcquire(store, lock, { ttl: short, renew: false });
-      assert.ok(lease);
+      const lease = await shortLease(store, lock);
       await takeWhenFree(other, lock, thief);
       await other.release(lock, thief);
       await assert.rejects(lease.extend(), LeaseLostError);

@@ -1,22 +1,22 @@
 /** Cases about the order in which waiting processes get the lock, for stores that keep a queue. */
 import assert from 'node:assert/strict';
 import { acquire } from 'dlock-js';
-import { altered, type Case, type Context, short, slack, thief } from '../fixture.js';
-import { first, joinQueue, patience, watchIfNeeded } from './queue.js';
+import { altered, type Case, type Context, short, thief } from '../fixture.js';
+import { assertSoon, Validity } from '../timing.js';
+import { first, joinQueue, patience, shortestReservation, watchIfNeeded } from './queue.js';
 import { reservations } from './reservations.js';
 
 /** Joins the queue behind four tokens that never ask again, as if their processes had died. */
-async function queueBehindDeadTokens(context: Context) {
+async function queueBehindDeadTokens(context: Context, holder = new Validity(Infinity)) {
   const { store, other, lock } = context;
-  await watchIfNeeded(context, other);
   for (const digit of ['1', '2', '3', '4']) {
     const { granted } = await other.acquire(lock, digit.repeat(32), 60_000, patience);
-    assert.equal(granted, false, 'the lock of the holder has expired too soon');
+    holder.expect(granted, false, 'a held lock was granted');
   }
-  return joinQueue(context, store);
+  return joinQueue(context, store, [], holder);
 }
 
-export const inTurn: Case[] = [
+export const fairness: Case[] = [
   {
     title: 'a lock that was watched before anybody held it is granted to whoever could wait for it',
     essential: true,
@@ -34,11 +34,15 @@ export const inTurn: Case[] = [
       const { store, other, lock } = context;
       const holder = await acquire(store, lock);
       const served: number[] = [];
+      // A waiter that stalls for longer misses its turn.
+      const turn = new Validity(shortestReservation);
       const turns: Promise<void>[] = [];
       for (const index of [0, 1, 2, 3, 4, 5]) {
         const { waiting } = await joinQueue(context, index % 2 ? store : other);
+        turn.renew();
         turns.push(
           waiting.then(async (lease) => {
+            turn.renew();
             served.push(index);
             await lease.release();
           }),
@@ -46,7 +50,7 @@ export const inTurn: Case[] = [
       }
       await holder.release();
       await Promise.all(turns);
-      assert.deepEqual(served, [0, 1, 2, 3, 4, 5]);
+      turn.expect(served, [0, 1, 2, 3, 4, 5]);
     },
   },
   {
@@ -57,6 +61,7 @@ export const inTurn: Case[] = [
       const again = altered(store, {});
       const holder = await acquire(again, lock);
       const { waiting } = await joinQueue(context, other);
+      const turn = new Validity(shortestReservation);
       await holder.release();
       const next = context.meanwhile(async (signal) => {
         const lease = await acquire(again, lock, { signal });
@@ -67,7 +72,7 @@ export const inTurn: Case[] = [
       served.push('waiting');
       await lease.release();
       await next;
-      assert.deepEqual(served, ['waiting', 'again']);
+      turn.expect(served, ['waiting', 'again']);
     },
   },
   {
@@ -90,14 +95,13 @@ export const inTurn: Case[] = [
     title: 'those in front died: whoever is behind them is served soon after a release',
     async run(context) {
       const { other, lock } = context;
+      await watchIfNeeded(context, other);
       assert.equal((await other.acquire(lock, thief, 60_000)).granted, true);
       const { waiting } = await queueBehindDeadTokens(context);
       const start = performance.now();
       assert.equal(await other.release(lock, thief), true);
-      const lease = await waiting;
-      const waited = performance.now() - start;
-      assert.ok(waited < 2_000 + slack, `${waited} ms`);
-      assert.equal(await lease.release(), true);
+      assert.equal(await (await waiting).release(), true);
+      assertSoon('The wait', start, 2_000);
     },
   },
   {
@@ -105,13 +109,14 @@ export const inTurn: Case[] = [
       'those in front died with the holder: whoever is behind them is served soon after its life',
     async run(context) {
       const { other, lock, step } = context;
-      assert.equal((await other.acquire(lock, thief, short)).granted, true);
+      await watchIfNeeded(context, other);
+      const ttl = 3 * short;
+      const holder = new Validity(ttl);
+      assert.equal((await other.acquire(lock, thief, ttl)).granted, true);
       const start = performance.now();
-      const { waiting } = await queueBehindDeadTokens(context);
-      const lease = await waiting;
-      const waited = performance.now() - start;
-      assert.ok(waited < short + 2_000 + step + slack, `${waited} ms`);
-      assert.equal(await lease.release(), true);
+      const { waiting } = await queueBehindDeadTokens(context, holder);
+      assert.equal(await (await waiting).release(), true);
+      assertSoon('The wait', start, ttl + 2_000 + step);
     },
   },
   {
@@ -127,10 +132,8 @@ export const inTurn: Case[] = [
       const start = performance.now();
       assert.equal(await store.extend(lock, thief, short), true);
       controller.abort(new Error('enough'));
-      const lease = await waiting;
-      const waited = performance.now() - start;
-      assert.ok(waited < short + step + slack, `${waited} ms`);
-      assert.equal(await lease.release(), true);
+      assert.equal(await (await waiting).release(), true);
+      assertSoon('The wait', start, short + step);
     },
   },
   ...reservations,

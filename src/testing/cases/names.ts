@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { tryAcquire } from 'dlock-js';
-import { assertTaken, type Case, eventually } from '../fixture.js';
+import { altered, assertTaken, type Case, eventually, slack } from '../fixture.js';
 
 const long = 'n'.repeat(999);
 
@@ -58,7 +58,10 @@ export const names: Case[] = [
       const all = [...oddNames, ...random]
         .flatMap((name) => [name, lock + name])
         .filter((name) => !name.startsWith('\0'));
-      const leases = await Promise.all(all.map((name) => tryAcquire(store, name, { ttl: 60_000 })));
+      const patient = altered(store, { timeout: 60_000 });
+      const leases = await Promise.all(
+        all.map((name) => tryAcquire(patient, name, { ttl: 60_000 })),
+      );
       for (const [index, lease] of leases.entries()) {
         assert.ok(lease, `${JSON.stringify(all[index])} is a lock of its own`);
         await assertTaken(other, lease.name);
@@ -93,7 +96,7 @@ export const names: Case[] = [
     async run({ store, lock, step }) {
       assert.equal((await store.acquire(lock, 'a'.repeat(32), 1)).granted, true);
       const free = async () => (await store.acquire(lock, 'b'.repeat(32), 60_000)).granted;
-      await eventually('a ttl of 1 ms expires', free, 3 * step + 1_000);
+      await eventually('a ttl of 1 ms expires', free, 3 * step + slack);
       await store.release(lock, 'b'.repeat(32));
     },
   },

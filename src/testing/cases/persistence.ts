@@ -67,8 +67,9 @@ export const persistence: Case[] = [
   {
     title: 'those who hold a lock together outlive a restart',
     essential: true,
+    requires: ['sharing'],
     async run({ store, lock, restart }) {
-      if (!store.acquireShared) return;
+      assert.ok(store.acquireShared);
       for (const token of [holder, reader])
         assert.equal((await store.acquireShared(lock, token, long, Infinity)).granted, true);
       const restarted = await restart();

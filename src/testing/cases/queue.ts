@@ -2,9 +2,13 @@
 import assert from 'node:assert/strict';
 import { acquire, type LockStore } from 'dlock-js';
 import { altered, type Context, eventually, thief } from '../fixture.js';
+import { Validity } from '../timing.js';
 
 /** How long the store may keep a place for a token that does not ask again, in milliseconds. */
-export const patience = 5_000;
+export const patience = 20_000;
+
+/** A reservation lasts about a second, and at least this many milliseconds. */
+export const shortestReservation = 550;
 
 /** The tokens that {@link queueUp} puts into the queue. */
 export const [first, second] = ['1'.repeat(32), '2'.repeat(32)];
@@ -13,25 +17,34 @@ export const [first, second] = ['1'.repeat(32), '2'.repeat(32)];
  * Waits for the lock as a separate process would, and resolves once the store has given it a place in the queue.
  *
  * @param signals end the wait.
+ * @param holder for how long the lock is certainly held.
  */
 export async function joinQueue(
   { lock, meanwhile }: Context,
   store: LockStore,
   signals: AbortSignal[] = [],
+  holder = new Validity(Infinity),
 ) {
   let hasPlace = false;
+  let isGranted = false;
   // Callers wait together only if they use the same store object, so this one waits alone.
   const separate = altered(store, {
     async acquire(...request) {
       const attempt = await store.acquire(...request);
       if (!attempt.granted && attempt.placeFor !== undefined) hasPlace = true;
+      isGranted ||= attempt.granted;
       return attempt;
     },
   });
   const waiting = meanwhile((ended) =>
     acquire(separate, lock, { signal: AbortSignal.any([ended, ...signals]) }),
   );
-  await eventually('it has a place', () => hasPlace);
+  // A short lease can expire before the waiter gets a place.
+  await eventually('the waiter has a place or the lock', () => hasPlace || isGranted);
+  if (!hasPlace) {
+    await (await waiting).release();
+    holder.expect(isGranted, false, 'a held lock was granted');
+  }
   return { waiting };
 }
 
@@ -53,4 +66,11 @@ export async function queueUp(context: Context) {
     assert.ok(!attempt.granted && Number(attempt.placeFor) >= patience, JSON.stringify(attempt));
     assert.equal(attempt.ahead, context.watch ? undefined : ahead, 'if it cannot be woken');
   }
+}
+
+/** Releases the lock that `token` holds. Returns the time in which it is reserved for the first in the queue. */
+export async function releaseToQueue({ store, lock }: Context, token = thief): Promise<Validity> {
+  const reservation = new Validity(shortestReservation);
+  assert.equal(await store.release(lock, token), true);
+  return reservation;
 }

@@ -1,11 +1,11 @@
 /** Cases about repeated requests: they must change nothing, and get the same answer. */
 import assert from 'node:assert/strict';
 import type { LockStore } from 'dlock-js';
-import { type Case, short, slack, takeWhenFree, thief } from '../fixture.js';
+import { type Case, short } from '../fixture.js';
+import { assertExpires } from '../timing.js';
 
 const [holder, reader] = ['a'.repeat(32), 'b'.repeat(32)];
-/** A ttl that is clearly longer than `short`, even on a busy machine. */
-const long = 10_000;
+const long = 60_000;
 
 type Acquire = (store: LockStore, lock: string, ttl: number) => Promise<{ granted: boolean }>;
 
@@ -22,18 +22,13 @@ export const repeats: Case[] = [
     title: 'asked for again by its holder, with a longer ttl, a lock lapses when it would have',
     essential: true,
     async run({ store, other, lock, step }) {
-      const assertExpires = async (name: string, acquire: Acquire): Promise<void> => {
-        const start = performance.now();
-        assert.equal((await acquire(store, name, short)).granted, true);
-        assert.equal((await acquire(store, name, long)).granted, true);
-        assert.equal((await acquire(other, name, long)).granted, true);
-        await takeWhenFree(other, name, thief);
-        const life = performance.now() - start;
-        assert.ok(life < short + 3 * step + slack, `it expired after ${life} ms`);
-        assert.equal(await other.release(name, thief), true);
-      };
-      const sharing = store.acquireShared ? [assertExpires(`${lock}, shared`, shared)] : [];
-      await Promise.all([assertExpires(lock, exclusive), ...sharing]);
+      for (const acquire of store.acquireShared ? [exclusive, shared] : [exclusive]) {
+        await assertExpires({ other, lock, step }, async () => {
+          assert.equal((await acquire(store, lock, short)).granted, true);
+          assert.equal((await acquire(store, lock, long)).granted, true);
+          assert.equal((await acquire(other, lock, long)).granted, true);
+        });
+      }
     },
   },
   {

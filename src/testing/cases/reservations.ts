@@ -1,8 +1,11 @@
 /** Cases about a released lock, which the store reserves for the first token in its queue. */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
-import { assertTaken, type Case, slack, thief } from '../fixture.js';
-import { first, joinQueue, patience, queueUp, second } from './queue.js';
+import { assertTaken, type Case, thief } from '../fixture.js';
+import { assertSoon } from '../timing.js';
+import { first, joinQueue, patience, queueUp, releaseToQueue, second } from './queue.js';
+
+const newcomer = '3'.repeat(32);
 
 export const reservations: Case[] = [
   {
@@ -11,11 +14,11 @@ export const reservations: Case[] = [
     async run(context) {
       const { store, other, lock } = context;
       await queueUp(context);
-      assert.equal(await store.release(lock, thief), true);
-      await assertTaken(other, lock);
-      assert.equal((await other.acquire(lock, second, 60_000, patience)).granted, false);
-      assert.equal(await store.extend(lock, first, 60_000), false, 'a promise is no lease');
-      assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, true);
+      const reservation = await releaseToQueue(context);
+      reservation.expect((await other.acquire(lock, newcomer, 60_000)).granted, false);
+      reservation.expect((await other.acquire(lock, second, 60_000, patience)).granted, false);
+      assert.equal(await store.extend(lock, first, 60_000), false, 'a reservation is not a lease');
+      reservation.expect((await store.acquire(lock, first, 60_000, patience)).granted, true);
       assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, true, 'repeated');
       assert.equal(await store.release(lock, first), true);
       assert.equal((await other.acquire(lock, second, 60_000, patience)).granted, true);
@@ -29,9 +32,9 @@ export const reservations: Case[] = [
       const { store, other, lock } = context;
       await queueUp(context);
       assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, false);
-      assert.equal(await store.release(lock, thief), true);
-      assert.equal((await other.acquire(lock, second, 60_000, patience)).granted, false);
-      assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, true);
+      const reservation = await releaseToQueue(context);
+      reservation.expect((await other.acquire(lock, second, 60_000, patience)).granted, false);
+      reservation.expect((await store.acquire(lock, first, 60_000, patience)).granted, true);
       await store.release(lock, first);
       assert.equal(await other.release(lock, second), false, 'it had not taken it yet');
     },
@@ -44,9 +47,9 @@ export const reservations: Case[] = [
       await queueUp(context);
       assert.equal(await store.release(lock, first), false);
       await assertTaken(other, lock);
-      assert.equal(await store.release(lock, thief), true);
-      await assertTaken(store, lock);
-      assert.equal(await other.release(lock, second), false, 'a promise is no lease');
+      const reservation = await releaseToQueue(context);
+      reservation.expect((await store.acquire(lock, newcomer, 60_000)).granted, false);
+      assert.equal(await other.release(lock, second), false, 'a reservation is not a lease');
       assert.equal((await store.acquire(lock, thief, 60_000)).granted, true, 'nobody waits');
       assert.equal(await store.release(lock, thief), true);
     },
@@ -59,20 +62,20 @@ export const reservations: Case[] = [
       await store.release(lock, second);
       const { waiting } = await joinQueue(context, store);
       const start = performance.now();
-      assert.equal(await store.release(lock, thief), true);
+      const reservation = await releaseToQueue(context);
       const lease = await waiting;
-      const waited = performance.now() - start;
-      assert.ok(waited > 500 && waited < 1_000 + slack, `${waited} ms`);
+      assert.ok(reservation.mayHaveEnded, 'the reservation ended early');
       assert.equal(await lease.release(), true);
+      assertSoon('The wait', start, 1_000);
     },
   },
   {
     title: 'the first behind a promise is always told how long it still lasts, or never',
     essential: true,
     async run(context) {
-      const { store, other, lock } = context;
+      const { other, lock } = context;
       await queueUp(context);
-      assert.equal(await store.release(lock, thief), true);
+      const reservation = await releaseToQueue(context);
       const hadRetryAfter = new Set<boolean>();
       for (;;) {
         const attempt = await other.acquire(lock, second, 60_000, patience);
@@ -82,7 +85,8 @@ export const reservations: Case[] = [
         // Asks without a pause in the last milliseconds, in which a store might round the time down to 0.
         await delay(left > 20 ? left / 2 : 0);
       }
-      assert.equal(hadRetryAfter.size, 1);
+      assert.ok(hadRetryAfter.size < 2, 'only some refusals had retryAfter');
+      reservation.expect(hadRetryAfter.size, 1, 'the lock was not reserved');
       assert.equal(await other.release(lock, second), true);
     },
   },

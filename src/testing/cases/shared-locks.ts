@@ -3,15 +3,15 @@ import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { acquire, type LockStore, tryAcquire } from 'dlock-js';
 import {
+  altered,
   assertFree,
   assertTaken,
   type Case,
   eventually,
   short,
-  slack,
-  takeWhenFree,
   thief,
 } from '../fixture.js';
+import { assertExpires, Validity } from '../timing.js';
 
 const [first, second, third] = ['1'.repeat(32), '2'.repeat(32), '3'.repeat(32)];
 const long = 60_000;
@@ -35,10 +35,11 @@ async function assertRefused(store: LockStore, lock: string, token: string, limi
   return attempt.granted ? undefined : attempt.retryAfter;
 }
 
-export const together: Case[] = [
+export const sharedLocks: Case[] = [
   {
     title: 'as many as the limit hold the lock; one leaves, and one comes',
     essential: true,
+    requires: ['limit'],
     async run({ store, other, lock }) {
       const one = await tryAcquire(store, lock, { limit: 2 });
       const two = await tryAcquire(other, lock, { limit: 2 });
@@ -56,7 +57,6 @@ export const together: Case[] = [
   {
     title: 'alone is refused while others share it, and to share it while somebody holds it alone',
     essential: true,
-    unlimited: true,
     async run({ store, other, lock }) {
       const reader = await acquire(store, lock, { limit: Infinity });
       assert.equal(await tryAcquire(other, lock), null);
@@ -71,6 +71,7 @@ export const together: Case[] = [
   },
   {
     title: 'a refusal tells when the first of the holders ends',
+    requires: ['limit'],
     async run({ store, lock, step }) {
       await share(store, lock, first, 2, long / 2);
       await share(store, lock, second, 2);
@@ -82,6 +83,7 @@ export const together: Case[] = [
   },
   {
     title: 'lives of their own: one that ends makes room, and shortens no other',
+    requires: ['limit'],
     async run({ store, other, lock }) {
       await assertAdmitted(store, lock, first, 3);
       await assertAdmitted(other, lock, second, 3);
@@ -101,26 +103,26 @@ export const together: Case[] = [
   },
   {
     title: 'free at once after the last holder has lapsed',
-    async run({ store, other, lock }) {
-      await share(store, lock, first, 2, short);
-      const start = performance.now();
-      await takeWhenFree(other, lock, thief);
-      const life = performance.now() - start;
-      assert.ok(life < short + slack, `it expired after ${life} ms`);
+    requires: ['limit'],
+    async run({ store, other, lock, step }) {
+      await assertExpires({ other, lock, step }, async () => {
+        await share(store, lock, first, 2, short);
+      });
       assert.equal(await store.release(lock, first), false);
-      await other.release(lock, thief);
     },
   },
   {
     title: 'a lock that nobody holds is refused to nobody, though some who stood in line are dead',
+    requires: ['limit'],
     async run({ store, other, lock, watch, watchLock }) {
       const dead = ['4', '5', '6'].map((digit) => digit.repeat(32));
-      for (const holder of [first, second]) await share(store, lock, holder, 2, 2 * short);
       if (watch) await watchLock(store);
+      for (const holder of [first, second]) await assertAdmitted(store, lock, holder, 2);
       for (const token of dead) {
         const attempt = await store.acquireShared?.(lock, token, long, 2, long);
         assert.equal(attempt?.granted, false);
       }
+      for (const holder of [first, second]) await store.extend(lock, holder, short);
       await eventually('it is granted', async () => (await share(other, lock, third, 2)).granted);
       for (const token of [first, second, third, ...dead]) await other.release(lock, token);
       await assertFree(other, lock);
@@ -129,6 +131,7 @@ export const together: Case[] = [
   {
     title: 'the same token counts once',
     essential: true,
+    requires: ['limit'],
     async run({ store, lock }) {
       const fence = await assertAdmitted(store, lock, first, 2);
       assert.ok(Number(await assertAdmitted(store, lock, first, 2)) >= Number(fence) || !fence);
@@ -141,6 +144,7 @@ export const together: Case[] = [
   },
   {
     title: 'a release that comes twice, or from nobody, admits nobody',
+    requires: ['limit'],
     async run({ store, lock }) {
       await assertAdmitted(store, lock, first, 2);
       await assertAdmitted(store, lock, second, 2);
@@ -157,23 +161,23 @@ export const together: Case[] = [
   },
   {
     title: 'extended up and down: who wants it alone comes neither early nor late',
-    async run({ store, other, lock }) {
+    requires: ['limit'],
+    async run({ store, other, lock, step }) {
+      await share(store, lock, second, 2);
+      const validity = new Validity(short);
       await share(store, lock, first, 2, short);
-      await share(store, lock, second, 2, short);
-      assert.equal(await store.extend(lock, first, long), true);
+      validity.expect(await store.extend(lock, first, long), true);
       assert.equal(await store.extend(lock, second, 1), true);
       await delay(short + 100);
       await assertTaken(other, lock);
-      const start = performance.now();
-      assert.equal(await store.extend(lock, first, short), true);
-      await takeWhenFree(other, lock, thief);
-      const life = performance.now() - start;
-      assert.ok(life > short * 0.9 && life < short + slack, `${life} ms`);
-      await other.release(lock, thief);
+      await assertExpires({ other, lock, step }, async () => {
+        assert.equal(await store.extend(lock, first, short), true);
+      });
     },
   },
   {
     title: 'who asks says how many: limits of 5, 3 and 1, mixed',
+    requires: ['limit'],
     async run({ store, lock }) {
       const tokens = ['4', '5', '6', '7'].map((digit) => digit.repeat(32));
       for (const token of tokens) await assertAdmitted(store, lock, token, 5);
@@ -190,11 +194,11 @@ export const together: Case[] = [
   },
   {
     title: 'a hundred readers at once, and then a writer',
-    unlimited: true,
     async run({ store, other, lock, meanwhile }) {
+      const [one, two] = [altered(store, { timeout: long }), altered(other, { timeout: long })];
       const readers = await Promise.all(
         Array.from({ length: 100 }, (_, index) =>
-          acquire(index % 2 ? store : other, lock, { limit: Infinity }),
+          acquire(index % 2 ? one : two, lock, { limit: Infinity }),
         ),
       );
       const writer = meanwhile((signal) => acquire(other, lock, { signal }));
@@ -204,6 +208,7 @@ export const together: Case[] = [
   },
   {
     title: 'words that the store may use for itself own nothing',
+    requires: ['limit'],
     async run({ store, lock }) {
       await assertAdmitted(store, lock, first, 2);
       for (const word of ['shared', '>shared', '@', '>', 'null', '*']) {
@@ -217,14 +222,14 @@ export const together: Case[] = [
   },
   {
     title: 'fences grow over all grants: alone, shared, alone',
-    async run({ store, other, lock, fence }) {
+    requires: ['limit', 'fence'],
+    async run({ store, other, lock }) {
       const fences: (number | undefined)[] = [];
       for (const limit of [1, 3, 3, 1]) {
         const lease = await acquire(limit === 1 ? store : other, lock, { limit });
         fences.push(lease.fence);
         await lease.release();
       }
-      if (!fence) return;
       const sorted = fences.toSorted((a, b) => Number(a) - Number(b));
       assert.deepEqual(fences, sorted);
       assert.equal(new Set(fences).size, fences.length);

@@ -1,8 +1,9 @@
 /** Cases about waiting for a lock. */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
-import { AcquireTimeoutError, acquire } from 'dlock-js';
+import { AcquireTimeoutError, acquire, StoreError } from 'dlock-js';
 import { type Case, short, slack, takeWhenFree, thief } from '../fixture.js';
+import { assertSoon, LateError, Validity } from '../timing.js';
 
 /** Takes the lock as another process would: the waiting callers of this process do not know the holder. */
 async function holdElsewhere(store: Parameters<typeof acquire>[0], lock: string, ttl = 60_000) {
@@ -31,12 +32,13 @@ export const waiting: Case[] = [
     title: 'a lock that expires without a release is taken then',
     essential: true,
     async run({ store, other, lock, step }) {
+      const holder = new Validity(short);
       await holdElsewhere(other, lock, short);
       const start = performance.now();
       const lease = await acquire(store, lock);
-      const waited = performance.now() - start;
-      assert.ok(waited < short + 2 * step + slack, `${waited} ms`);
+      assert.ok(holder.mayHaveEnded, 'a held lock was granted');
       await lease.release();
+      assertSoon('The wait', start, short + 2 * step);
     },
   },
   {
@@ -47,12 +49,16 @@ export const waiting: Case[] = [
       for (const wait of [0, short]) {
         const start = performance.now();
         await assert.rejects(acquire(store, lock, { wait }), (error: Error) => {
+          if (error instanceof StoreError && performance.now() - start > 0.9 * short) {
+            throw new LateError('The store did not answer during the wait', { cause: error });
+          }
           assert.ok(error instanceof AcquireTimeoutError);
           assert.ok(error.message.includes(`${wait} ms`));
           return true;
         });
         const waited = performance.now() - start;
-        assert.ok(waited >= wait - 2 && waited < wait + 2 * slack, `${waited} of ${wait} ms`);
+        assert.ok(waited >= wait - 2, `${waited} of ${wait} ms`);
+        assertSoon('The wait', start, wait + slack);
       }
       await other.release(lock, thief);
       await takeWhenFree(other, lock, thief);

@@ -42,8 +42,8 @@ export const watching: Case[] = [
   {
     title: 'who begins to watch a lock that is held is woken by its release, without having asked',
     essential: true,
+    requires: ['watch'],
     async run(context) {
-      if (!context.watch) return;
       await hold(context);
       let woken = false;
       await context.watchLock(context.store, () => {

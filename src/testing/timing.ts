@@ -1,0 +1,93 @@
+/**
+ * Separates late answers from wrong ones. A busy machine can delay any answer, but it cannot make a lock expire early.
+ * So cases measure from before the request that starts a ttl, and a second grant within that ttl always fails the case.
+ */
+import assert from 'node:assert/strict';
+import { isDeepStrictEqual } from 'node:util';
+import { type Lease, type LockStore, StoreError, tryAcquire } from 'dlock-js';
+import { type Context, eventually, short, slack, thief } from './fixture.js';
+
+/** Something took too long, perhaps because the machine stalled. No other failure lets a case run again. */
+export class LateError extends Error {
+  override readonly name = 'LateError';
+}
+
+/** Asserts that less than `limit` milliseconds, plus `slack`, have passed since `start`. */
+export function assertSoon(what: string, start: number, limit: number): void {
+  const elapsed = Math.round(performance.now() - start);
+  if (elapsed >= limit + slack) throw new LateError(`${what} took ${elapsed} ms, not ${limit} ms`);
+}
+
+/** The time in which a lease or a reservation cannot have expired. Create it before the request that starts the ttl. */
+export class Validity {
+  readonly #ttl: number;
+  #start = performance.now();
+
+  constructor(ttl: number) {
+    this.#ttl = ttl;
+  }
+
+  /** Leaves a tenth of the ttl for the error of the server's clock. */
+  get mayHaveEnded(): boolean {
+    return performance.now() - this.#start >= 0.9 * this.#ttl;
+  }
+
+  /** Starts the ttl again, unless it may have ended already. */
+  renew(): void {
+    if (!this.mayHaveEnded) this.#start = performance.now();
+  }
+
+  /** Asserts an answer that a store owes only until the ttl ends. After that, another answer proves nothing. */
+  expect<T>(actual: T, expected: T, message?: string): void {
+    if (this.mayHaveEnded && !isDeepStrictEqual(actual, expected)) {
+      throw new LateError(`Expected ${expected} within ${this.#ttl} ms, but got ${actual} later`);
+    }
+    assert.deepEqual(actual, expected, message);
+  }
+}
+
+/** Takes a lease that expires after `short`. Dlock rejects a grant that arrives when its ttl is nearly over. */
+export async function shortLease(store: LockStore, lock: string): Promise<Lease> {
+  const validity = new Validity(short);
+  const lease = await tryAcquire(store, lock, { ttl: short, renew: false }).catch((cause) => {
+    if (!(cause instanceof StoreError && validity.mayHaveEnded)) throw cause;
+    throw new LateError(`The store did not grant the lock within ${short} ms`, { cause });
+  });
+  assert.ok(lease, `${lock} should be free`);
+  return lease;
+}
+
+/** Asserts that the lock expires neither early nor late, after `setTtl` has given it the ttl `short`. */
+export async function assertExpires(
+  { other, lock, step }: Pick<Context, 'other' | 'lock' | 'step'>,
+  setTtl: () => Promise<void>,
+  onGrant: () => void = () => {},
+): Promise<void> {
+  const validity = new Validity(short);
+  await setTtl();
+  const latest = performance.now() + short + 3 * step + slack;
+  await eventually(`${lock} expires`, async () => {
+    const isOverdue = performance.now() > latest;
+    const { granted } = await other.acquire(lock, thief, 60_000);
+    if (!granted && isOverdue) throw new LateError(`The lock outlasted its ttl of ${short} ms`);
+    return granted;
+  });
+  assert.ok(validity.mayHaveEnded, 'the lock was granted again before its ttl had ended');
+  onGrant();
+  assert.equal(await other.release(lock, thief), true);
+}
+
+/** Runs a case, and repeats it up to five times while it throws a {@link LateError}. */
+export async function repeatIfLate(
+  run: () => Promise<void>,
+  onRepeat: (error: LateError) => void,
+): Promise<void> {
+  for (let left = 5; ; left--) {
+    try {
+      return await run();
+    } catch (error) {
+      if (left === 0 || !(error instanceof LateError)) throw error;
+      onRepeat(error);
+    }
+  }
+}
