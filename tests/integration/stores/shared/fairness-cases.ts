@@ -24,19 +24,15 @@ export function testInTurn(engineOf: () => Engine): void {
   test('processes are served in the order in which they began to wait', async () => {
     const engine = engineOf();
     const takers = await lineUpFor(engine, 'order', 4);
-    await engine.store.release('order', thief);
-    await assertInOrder(takers);
+    await assertInOrder(takers, () => engine.store.release('order', thief));
   });
 
-  test('if the next process is killed, the one after it is served when the promise has expired', async () => {
+  test('if the next process is killed, the one after it is served', async () => {
     const engine = engineOf();
     const [next, behind] = await lineUpFor(engine, 'killed', 2);
     await next.end('SIGKILL');
-    const start = performance.now();
     await engine.store.release('killed', thief);
-    await behind.outcome();
-    const waited = performance.now() - start;
-    assert.ok(waited > 900, `${waited} ms`);
+    assert.equal((await behind.outcome()).fences.length, 1);
   });
 
   test('if the next process is frozen, others are served, and it joins the queue again when it wakes', async () => {

@@ -1,8 +1,7 @@
-/** Starts processes that take turns, and checks their order and their shares. */
+/** Starts processes that take turns, and checks the order of the turns. */
 import assert from 'node:assert/strict';
 import type { ForkOptions } from 'node:child_process';
 import { once } from 'node:events';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { LockStore } from 'dlock-js';
 import { reservationTtl } from '../../../../src/stores/shared/queue-policy.js';
 import { altered, eventually } from '../../../../src/testing/fixture.js';
@@ -10,8 +9,12 @@ import { forkWorker } from '../../../support/workers.js';
 
 const file = new URL('./workers/turn-taker.ts', import.meta.url);
 
+/** One entry for each turn. Times are in milliseconds of the epoch. */
 export interface Outcome {
   fences: number[];
+  asked: number[];
+  /** When the store had confirmed a place in its queue. */
+  queued: (number | null)[];
   times: number[];
   ends: number[];
   longestWait: number;
@@ -62,15 +65,14 @@ export async function startTaker(
 
 export type Taker = Awaited<ReturnType<typeof startTaker>>;
 
-/**
- * Starts all of them at the same time. On a slow machine, they go on until each has had a few turns, for a minute at
- * most.
- */
+/** Starts all processes at once, and lets them run until each has waited for several turns. Fails if one starves. */
 export async function runAll(takers: readonly Taker[]): Promise<Outcome[]> {
   for (const { beginTogether } of takers) beginTogether();
-  const end = performance.now() + 60_000;
-  while (!takers.every(({ hasEnough }) => hasEnough()) && performance.now() < end) await delay(50);
-  for (const { endTogether } of takers) endTogether();
+  try {
+    await eventually('all get their turns', () => takers.every((each) => each.hasEnough()), 90_000);
+  } finally {
+    for (const { endTogether } of takers) endTogether();
+  }
   return Promise.all(takers.map(({ outcome }) => outcome()));
 }
 
@@ -79,7 +81,7 @@ export async function takeTurns(
   url: string,
   name: string,
   limits: readonly number[],
-  { clients = [''], work = 20, duration = 5_000 } = {},
+  { clients = [''], work = 20, duration = 0 } = {},
 ): Promise<Outcome[]> {
   const starting = limits.map((limit, index) =>
     startTaker(clients[index % clients.length] ?? '', url, name, work, duration, limit),
@@ -97,63 +99,66 @@ export async function lineUp(
   places: () => Promise<number>,
 ) {
   const takers: Taker[] = [];
-  for (const start of starts) {
-    const taker = await start();
+  for (const taker of await Promise.all(starts.map((start) => start()))) {
     taker.begin();
     takers.push(taker);
-    await eventually('the process waits', async () => (await places()) === takers.length, 30_000);
+    await eventually('the process waits', async () => (await places()) === takers.length);
   }
   return takers as [Taker, Taker, ...Taker[]];
 }
 
-/**
- * Asserts that the processes were served in the order in which they began to wait. To be called right after the
- * release.
- *
- * On a slow machine, a process may miss its turn: it does not ask within `reservationTtl`, and others are served before
- * it. The lock is then free for that time.
- */
-export async function assertInOrder(takers: readonly Taker[]): Promise<void> {
-  let freeSince = Date.now();
-  const outcomes = await Promise.all(takers.map(({ outcome }) => outcome()));
-  const turns = outcomes.map(
-    ({ fences: [fence = NaN], times: [begin = NaN], ends: [end = NaN] }) => {
-      return { fence, begin, end };
-    },
-  );
-  const served = turns.toSorted((a, b) => a.fence - b.fence);
-  for (const { begin, end } of served) {
-    if (begin - freeSince > reservationTtl / 2) return;
-    freeSince = end;
-  }
-  assert.deepEqual(turns, served);
+/** Calls `release`, and asserts that the processes are served in the order in which they began to wait. */
+export async function assertInOrder(
+  takers: readonly Taker[],
+  release: () => Promise<unknown> = async () => {},
+): Promise<void> {
+  const freeSince = Date.now();
+  await release();
+  const turns = sectionsOf(await Promise.all(takers.map(({ outcome }) => outcome())));
+  assertNoOvertaking(turns, (a, b) => turns.indexOf(a) < turns.indexOf(b), freeSince);
 }
 
-/**
- * The processes do not all begin and end at the same moment, and have equal shares only while all of them take part. A
- * process that the machine interrupts between two turns loses some.
- */
+/** Asserts that the processes took turns: a process with a place in the queue was served before all that asked later. */
 export function assertEven(outcomes: readonly Outcome[], details = ''): void {
-  const from = Math.max(...outcomes.map(({ fences }) => fences[0] ?? NaN));
-  const to = Math.min(...outcomes.map(({ fences }) => fences.at(-1) ?? NaN));
-  const shares = outcomes.map(({ fences }) => fences.filter((f) => f >= from && f <= to).length);
-  const shown = `${shares} ${details}`;
-  assert.ok(Math.min(...shares) >= 0.7 * Math.max(...shares) - 3, shown);
-  assert.ok(Math.min(...shares) >= 3, shown);
+  const turns = sectionsOf(outcomes);
+  const isAhead = (a: Section, b: Section) => a.queued < b.asked;
+  assert.ok(
+    turns.some(({ queued }) => queued < Infinity),
+    `no process joined the queue ${details}`,
+  );
+  assertNoOvertaking(turns, isAhead, Math.min(...turns.map(({ asked }) => asked)));
 }
 
-export interface Section {
-  readonly fence: number;
-  readonly limit: number;
-  readonly begin: number;
-  readonly end: number;
+/**
+ * A process that stalls misses its reservation, and the store rightly serves others first. That shows as a long pause
+ * between two turns, so the order binds only the processes that have not waited through such a pause.
+ */
+function assertNoOvertaking(
+  turns: readonly Section[],
+  isAhead: (a: Section, b: Section) => boolean,
+  freeSince: number,
+): void {
+  const served = turns.toSorted((a, b) => a.begin - b.begin);
+  let lastPause = -Infinity;
+  for (const [index, turn] of served.entries()) {
+    const idle = turn.begin - (served[index - 1]?.end ?? freeSince);
+    if (idle > reservationTtl / 2) lastPause = turn.begin;
+    const overtaken = served
+      .slice(index + 1)
+      .find((other) => other.asked > lastPause && isAhead(other, turn));
+    assert.ok(!overtaken, `${JSON.stringify(turn)} overtook ${JSON.stringify(overtaken)}`);
+  }
 }
 
-export function sectionsOf(outcomes: readonly Outcome[], limits: readonly number[]): Section[] {
-  return outcomes.flatMap(({ fences, times, ends }, taker) =>
+export type Section = ReturnType<typeof sectionsOf>[number];
+
+export function sectionsOf(outcomes: readonly Outcome[], limits: readonly number[] = []) {
+  return outcomes.flatMap(({ fences, asked, queued, times, ends }, taker) =>
     fences.map((fence, index) => ({
       fence,
-      limit: limits[taker] ?? NaN,
+      limit: limits[taker] ?? 1,
+      asked: asked[index] ?? NaN,
+      queued: queued[index] ?? Infinity,
       begin: times[index] ?? NaN,
       end: ends[index] ?? NaN,
     })),

@@ -1,6 +1,6 @@
 /**
  * Takes the lock, works and releases it, again and again after a start signal until the time is over, at least once.
- * Then it reports its turns. If the start signal is `together`, it tells the test when it has had enough turns, and
+ * Then it reports its turns. If the start signal is `together`, it tells the test when it has waited for enough turns, and
  * goes on until the test says that all processes have.
  *
  * Arguments: the client, by its name in clients.ts, or nothing; URL; name of the lock; milliseconds of work; total
@@ -9,7 +9,7 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { acquire } from 'dlock-js';
+import { type Attempt, acquire, type LockStore } from 'dlock-js';
 import { FileStore } from 'dlock-js/file';
 import { clients } from '../../../../support/clients.js';
 import { openStore } from '../../../../support/stores.js';
@@ -19,7 +19,7 @@ const [client = '', url = '', name = '', work = '', duration = '', limit = ''] =
 
 /** On a slow machine, processes that change the same files may take longer than the default time limit. */
 const openFiles = () => new FileStore(fileURLToPath(url), { timeout: 60_000 });
-const store = client
+const store: LockStore = client
   ? (await clients[client as keyof typeof clients](url)).createStore()
   : url.startsWith('file:')
     ? openFiles()
@@ -27,20 +27,33 @@ const store = client
 process.send?.('ready');
 const [signal] = await once(process, 'message');
 
-/** More than the assertions of `turn-taker.ts` need, since they do not count the first and the last turns. */
+/** The turns in which the store refused the lock at first. */
+const contested = new Set<number>();
 const enough = 6;
+function note(attempt: Attempt): Attempt {
+  if (attempt.granted) return attempt;
+  contested.add(fences.length);
+  if (attempt.placeFor !== undefined) queued[fences.length] ??= Date.now();
+  return attempt;
+}
+const [exclusive, shared] = [store.acquire.bind(store), store.acquireShared?.bind(store)];
+store.acquire = (...request) => exclusive(...request).then(note);
+if (shared) store.acquireShared = (...request) => shared(...request).then(note);
+
 let isOver = signal !== 'together';
 process.once('message', () => {
   isOver = true;
 });
 const fences: (number | undefined)[] = [];
-/** When each turn began and ended, in milliseconds of the epoch, to compare them with those of other processes. */
+const asked: number[] = [];
+const queued: number[] = [];
 const times: number[] = [];
 const ends: number[] = [];
 let longestWait = 0;
 const end = performance.now() + Number(duration);
 do {
   const start = performance.now();
+  asked.push(Date.now());
   const lease = await acquire(store, name, { limit: Number(limit) });
   longestWait = Math.max(longestWait, performance.now() - start);
   fences.push(lease.fence);
@@ -48,6 +61,6 @@ do {
   await delay(Number(work));
   ends.push(Date.now());
   await lease.release();
-  if (signal === 'together' && fences.length === enough) process.send?.('enough');
+  if (signal === 'together' && contested.size === enough) process.send?.('enough');
 } while (performance.now() < end || !isOver);
-process.send?.({ fences, times, ends, longestWait }, () => process.exit());
+process.send?.({ fences, asked, queued, times, ends, longestWait }, () => process.exit());
