@@ -1,5 +1,5 @@
 /**
- * Locks in Memcached, through memcache-client.
+ * Locks in Memcached, through memcache-client. `add` takes a lock, and `cas` extends or releases it: see `items.ts`.
  *
  * @module dlock-js/memcache
  */
@@ -8,7 +8,14 @@ import type { Attempt, LockStore } from '../../store.js';
 import { checkClient } from '../shared/clients.js';
 import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
 import { checkMarkedRequest } from '../shared/requests.js';
-import { checkServers, type Item, Items, lifetimeOf, type MemcacheClient } from './items.js';
+import {
+  checkServers,
+  type Item,
+  Items,
+  lifetimeOf,
+  type MemcacheClient,
+  maxRounds,
+} from './items.js';
 import { lockKey, prefixes } from './keys.js';
 import { Queues } from './queues.js';
 import { idOf, reservationFor } from './snapshot.js';
@@ -20,8 +27,6 @@ export interface MemcacheStoreOptions extends KeyedStoreOptions {}
 
 /** The server takes a longer expiry time, in seconds, for a date (protocol.txt, "Expiration times"). */
 const maxSeconds = 30 * 24 * 3_600;
-/** How often an operation starts again because other processes have changed the lock in the meantime. */
-const maxRounds = 10;
 /** When to ask again for a lock that is free, but left to another process, in milliseconds. */
 const retryIfFree = 5;
 
@@ -30,9 +35,9 @@ const retryIfFree = 5;
  * is the token of the holder. There is no fence: it would not survive a restart or an eviction.
  *
  * A second item is the queue, with the ids of the waiting tokens in the order in which they came. A release reserves
- * the lock for the next one: the lock then contains `>` and that id. The reservation expires after about two seconds. After
- * that, the first token that asks takes the lock, and the tokens before it in the queue lose their turn. If the server
- * drops the queue, the order is lost, but a lock still has one holder at most.
+ * the lock for the next one: the lock then contains `>` and that id. The reservation expires after about two seconds,
+ * and that token loses its place. If the server drops the queue, the order is lost, but a lock still has one holder at
+ * most.
  *
  * The client still belongs to the caller. It must use one server only. A client that distributes keys over several
  * servers at random cannot exclude other processes.
@@ -117,7 +122,7 @@ export class MemcacheStore implements LockStore {
       const isOurs = seen.lock?.value === token;
       const isDone =
         isOurs || seen.lock?.value === reservationFor(id)
-          ? await this.#queues.handOver(name, token, seen, heir)
+          ? await this.#queues.handOver(name, seen, heir)
           : await this.#queues.leave(name, id, seen);
       if (isDone) return isOurs;
     }

@@ -27,6 +27,9 @@ export interface Item {
 /** A lifetime that ends at once (protocol.txt). The next `add` for the key succeeds. */
 export const expired = -1;
 
+/** How often an operation starts again because other processes have changed an item in the meantime. */
+export const maxRounds = 10;
+
 /** The replies that mean that the server did not change the item. */
 const refusals = { add: ['NOT_STORED'], append: ['NOT_STORED'], cas: ['EXISTS', 'NOT_FOUND'] };
 

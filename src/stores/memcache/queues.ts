@@ -1,8 +1,15 @@
 /** The queues of the locks in Memcached: who is next, and how a release hands the lock over. */
 import type { Attempt } from '../../store.js';
-import { expired, type Items, lifetimeOf } from './items.js';
+import { expired, type Items, lifetimeOf, maxRounds } from './items.js';
 import { lockKey, queueKey } from './keys.js';
-import { idOf, openMark, readSnapshot, reservationFor, type Snapshot } from './snapshot.js';
+import {
+  aliveMark,
+  idOf,
+  openMark,
+  readSnapshot,
+  reservationFor,
+  type Snapshot,
+} from './snapshot.js';
 
 type Place = Pick<Extract<Attempt, { granted: false }>, 'placeFor' | 'ahead'>;
 
@@ -17,7 +24,7 @@ const shareOfRenewals = 1 / 20;
 const openInterval = 24;
 const openAfterOutsider = 8;
 /** How likely a process takes a lock that was left free for others: they may be dead, or there may be none. */
-const shareIfOpen = 1 / 8;
+const shareIfOpen = 1 / 6;
 /** The same for a lock that is free while another process is next in the queue. */
 const shareOutOfTurn = 1 / 16;
 /** For how many locks a process remembers that others wait for them. */
@@ -39,7 +46,8 @@ export class Queues {
 
   async read(name: string): Promise<Snapshot> {
     const [lock, queue] = this.#keys(name);
-    const items = await this.#items.get(lock, queue);
+    // The server reads one key after the other. A hand-over writes the lock first, so the lock is never the older one.
+    const items = await this.#items.get(queue, lock);
     return readSnapshot(items[lock], items[queue]);
   }
 
@@ -52,7 +60,7 @@ export class Queues {
   mayTake(id: string, { waiting, isOpen }: Snapshot): boolean {
     const isNext = waiting.length === 0 || waiting[0] === id;
     if (!isNext && !waiting.includes(id)) return false;
-    return Math.random() < (isOpen ? shareIfOpen : isNext ? 1 : shareOutOfTurn);
+    return Math.random() < (isOpen ? shareIfOpen : 1) * (isNext ? 1 : shareOutOfTurn);
   }
 
   /**
@@ -60,17 +68,18 @@ export class Queues {
    * not store the queue, and undefined if the queue has changed since it was read.
    */
   async join(name: string, id: string, seen: Snapshot): Promise<Place | undefined> {
-    const { queue, holder, isOutsider, waiting } = seen;
+    const { queue, head, isOutsider, isSilent, waiting } = seen;
     this.#note(name, isOutsider ? 0 : (this.#awaited.get(name) ?? openAfterOutsider));
     const placeFor = queueLife * 1_000;
     const ahead = waiting.indexOf(id);
     if (ahead >= 0) {
-      if (ahead === 0 && Math.random() < shareOfRenewals) {
-        await this.#write(name, holder, waiting, queue);
+      if (isSilent) await this.#write(name, aliveMark, waiting, queue);
+      else if (ahead === 0 && Math.random() < shareOfRenewals) {
+        await this.#write(name, head, waiting, queue);
       }
       return { placeFor, ahead };
     }
-    let isWritten = await this.#write(name, holder, [...waiting, id], queue);
+    let isWritten = await this.#write(name, head, [...waiting, id], queue);
     // If many tokens join at once, only one can replace the queue that it has read. The others append to the new one.
     if (isWritten === false) {
       const [, key] = this.#keys(name);
@@ -81,48 +90,67 @@ export class Queues {
   }
 
   /** Removes a token from the queue. Resolves to false if the queue has changed since it was read. */
-  async leave(name: string, id: string, { queue, holder, waiting }: Snapshot): Promise<boolean> {
+  async leave(name: string, id: string, { queue, head, waiting }: Snapshot): Promise<boolean> {
     this.#note(name, undefined);
     if (!waiting.includes(id)) return true;
     const others = waiting.filter((other) => other !== id);
-    return (await this.#write(name, holder, others, queue)) !== false;
+    return (await this.#write(name, head, others, queue)) !== false;
   }
 
   /**
-   * Reserves the lock for the heir or to the first in the queue, or leaves it free. Resolves to false if the lock or the
-   * queue has changed since it was read.
+   * Reserves the lock for the heir or for the first in the queue, or leaves it free. Resolves to false if the lock has
+   * changed since it was read.
    */
-  async handOver(
-    name: string,
-    token: string,
-    { lock, queue, waiting }: Snapshot,
-    heir: string,
-  ): Promise<boolean> {
+  async handOver(name: string, seen: Snapshot, heir = ''): Promise<boolean> {
+    const { lock, queue, waiting, isSilent } = seen;
+    const key = lockKey(this.#prefix, name);
+    const free = () => this.#items.put(key, String(lock?.value), expired, lock);
     const [first] = waiting;
-    const next = first && (heir ? idOf(heir) : first);
     const handOvers = (this.#awaited.get(name) ?? openAfterOutsider) + 1;
     const isOpen = handOvers <= openAfterOutsider || handOvers % openInterval === 0;
-    this.#note(name, next ? handOvers : undefined);
-    const reserved = isOpen ? undefined : next;
-    // If the first one is next, the queue can stay as it is: see `readSnapshot`.
-    if (queue && (!reserved || reserved !== first)) {
-      const others = waiting.filter((other) => other !== reserved);
-      if ((await this.#write(name, reserved ?? openMark, others, queue)) === false) return false;
+    this.#note(name, first ? handOvers : undefined);
+    if (!queue || (first && isSilent)) return free();
+    if (!first || isOpen) {
+      const [isFree] = await Promise.all([free(), this.#write(name, openMark, waiting, queue)]);
+      return isFree;
     }
-    const [value, life] = reserved ? [reservationFor(reserved), lifetimeOf(0)] : [token, expired];
-    return this.#items.put(lockKey(this.#prefix, name), value, life, lock);
+    const next = heir ? idOf(heir) : first;
+    if (!(await this.#items.put(key, reservationFor(next), lifetimeOf(0), lock))) return false;
+    // The release has succeeded even if this fails. At worst, the reservation expires unused.
+    await this.#advance(name, next, seen).catch(() => {});
+    return true;
+  }
+
+  /**
+   * Moves the token for which the lock has just been reserved to the head of the queue, so that it gets one reservation
+   * only. The token may be leaving the queue at this moment, and only one of the two writes succeeds. If the token's
+   * write fails, it reads again, finds the reservation, and passes the lock on. If ours fails, we do that.
+   */
+  async #advance(name: string, next: string, before: Snapshot): Promise<void> {
+    const hadPlace = before.waiting.includes(next);
+    let seen = before;
+    for (let round = 0; round < maxRounds; round++) {
+      const others = seen.waiting.filter((other) => other !== next);
+      if ((await this.#write(name, next, others, seen.queue, queueLife)) !== false) return;
+      seen = await this.read(name);
+      if (seen.lock?.value !== reservationFor(next)) return;
+      if (hadPlace && !seen.isListed) {
+        await this.handOver(name, seen);
+        return;
+      }
+    }
   }
 
   /** Resolves to false if the queue has changed since it was read, and to undefined if the server does not store it. */
   async #write(
     name: string,
-    holder: string,
+    head: string,
     waiting: string[],
     seen: Snapshot['queue'],
+    life = waiting.length > 0 ? queueLife : expired,
   ): Promise<boolean | undefined> {
     const [, key] = this.#keys(name);
-    const life = waiting.length > 0 ? queueLife : expired;
-    const ids = [holder, ...waiting].join(' ');
+    const ids = [head, ...waiting].join(' ');
     return this.#items.put(key, ids, life, seen).catch(() => undefined);
   }
 

@@ -8,16 +8,24 @@ export interface Snapshot {
   readonly queue: Item | undefined;
   /** The id of the token that holds the lock, or has reserved it; empty if the lock is free. */
   readonly holder: string;
+  /** Whether the queue contains that id. */
+  readonly isListed: boolean;
+  /** What the queue must begin with when a token joins or leaves it. */
+  readonly head: string;
   /** Whether the last release left the lock free for processes that do not know the queue. */
   readonly isOpen: boolean;
   /** Whether the holder took the lock without a place in the queue, though there is one. */
   readonly isOutsider: boolean;
+  /** Whether the waiting processes may all be dead: they let an outsider take the lock, and have not asked since. */
+  readonly isSilent: boolean;
   /** The ids of the waiting tokens, in order. */
   readonly waiting: string[];
 }
 
 /** The queue begins with this, in place of a holder, while the lock is left free for other processes. */
 export const openMark = '-';
+/** The queue begins with this once a waiting process has asked while no token of the queue had the lock. */
+export const aliveMark = '';
 
 /** The queue contains ids, not tokens: with a token, a reader could release the lock. */
 export function idOf(token: string): string {
@@ -29,8 +37,8 @@ export function reservationFor(id: string): string {
 }
 
 /**
- * The queue begins with the holder at the time of writing. It is not rewritten each time that the next one takes the
- * lock: all ids up to the present holder have had their turn.
+ * The queue begins with the holder at the time of writing, or with a mark. A token further back may have taken the lock
+ * since: all ids up to the present holder have had their turn.
  */
 export function readSnapshot(lock: Item | undefined, queue: Item | undefined): Snapshot {
   const value = String(lock?.value ?? '');
@@ -38,7 +46,14 @@ export function readSnapshot(lock: Item | undefined, queue: Item | undefined): S
   const ids = queue ? String(queue.value).split(' ') : [];
   // A token that missed its turn and came back is in the list twice.
   const place = ids.lastIndexOf(holder);
-  const isOutsider = place < 0 && queue !== undefined && /^[^>]/.test(value);
+  const isListed = holder !== '' && place >= 0;
+  const isOutsider = !isListed && queue !== undefined && /^[^>]/.test(value);
   const isOpen = !lock && ids[0] === openMark;
-  return { lock, queue, holder, isOpen, isOutsider, waiting: ids.slice(Math.max(place, 0) + 1) };
+  const isSilent = isOutsider && ids[0] !== openMark && ids[0] !== aliveMark;
+  // A token that left just as the lock was reserved for it must stay out of the queue, so that the release notices.
+  const hasLeft = !isListed && value === reservationFor(holder);
+  const mark = isOpen ? openMark : aliveMark;
+  const head = lock && !hasLeft ? holder : mark;
+  const waiting = ids.slice(Math.max(place, 0) + 1);
+  return { lock, queue, holder, isListed, head, isOpen, isOutsider, isSilent, waiting };
 }
