@@ -3,7 +3,8 @@
  *
  * @module dlock-js/memcache
  */
-import { warn } from '../../base/events.js';
+import type { WithDurations } from '../../base/duration.js';
+import { warn } from '../../base/warnings.js';
 import type { Attempt, LockStore } from '../../store.js';
 import { checkClient } from '../shared/clients.js';
 import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
@@ -55,7 +56,7 @@ export class MemcacheStore implements LockStore {
    * @throws TypeError or RangeError for another client, for one with several servers, or for invalid
    * options.
    */
-  constructor(client: MemcacheClient, options?: MemcacheStoreOptions) {
+  constructor(client: MemcacheClient, options?: WithDurations<MemcacheStoreOptions>) {
     checkClient('memcache-client', client);
     if (!checkServers(client)) {
       warn(

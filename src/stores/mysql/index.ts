@@ -3,6 +3,7 @@
  *
  * @module dlock-js/mysql
  */
+import type { WithDurations } from '../../base/duration.js';
 import type { Operation } from '../../base/errors.js';
 import type { Attempt, LockStore, Query } from '../../store.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
@@ -62,7 +63,7 @@ export class MysqlStore implements LockStore {
    * `?` for each value, through any other client, and resolves to the result of that.
    * @throws TypeError or RangeError for an unsupported client or invalid options.
    */
-  constructor(client: MysqlClient | Query, options?: MysqlStoreOptions) {
+  constructor(client: MysqlClient | Query, options?: WithDurations<MysqlStoreOptions>) {
     const limits = { maxTtl: this.maxTtl, others: ['table'] };
     const { ttl, timeout } = readOptions('MysqlStore', options, limits);
     this.#access = accessTo(client, timeout);
