@@ -50,7 +50,7 @@ export let clock = systemClock;
 export function useClock(replacement: Clock = systemClock): void {
   clock = replacement;
   suspended = 0;
-  ahead = NaN;
+  ahead = Infinity;
 }
 
 /** A point in the time of leases, as {@link now} returns it. */
@@ -59,7 +59,7 @@ export type Moment = number;
 /** For how long the machine has been suspended in all, as far as noticed. */
 let suspended = 0;
 /** By how much the wall clock is ahead of the monotonic clock, apart from rounding. */
-let ahead = NaN;
+let ahead = Infinity;
 
 /** The wall clock shows whole milliseconds: a smaller step is rounding, not a suspension. */
 const smallestStep = 1.5;
@@ -70,11 +70,18 @@ const smallestStep = 1.5;
  * somebody sets it back, nothing changes.
  */
 export function now(): Moment {
-  const monotonic = clock.monotonic();
-  const present = clock.wall() - monotonic;
-  const step = present - ahead;
-  if (step > smallestStep) suspended += step;
-  if (!(step >= 0 && step <= smallestStep)) ahead = present;
+  let monotonic = clock.monotonic();
+  const wall = clock.wall();
+  ahead = Math.min(ahead, wall - monotonic);
+  if (wall - monotonic - ahead > smallestStep) {
+    // The process may only have been paused between the two readings. A later reading includes such a pause.
+    monotonic = clock.monotonic();
+    const step = wall - monotonic - ahead;
+    if (step > smallestStep) {
+      suspended += step;
+      ahead += step;
+    }
+  }
   return monotonic + suspended;
 }
 
