@@ -1,6 +1,5 @@
 /** `lead`: leader election. */
 
-import { onAbort } from '../base/abort.js';
 import { clock } from '../base/clock.js';
 import type { WithDurations } from '../base/duration.js';
 import { causesOf, LeaseLostError, StoreError } from '../base/errors.js';
@@ -17,7 +16,7 @@ import {
 import type { Lock } from '../lease/request.js';
 import { dropListeners } from '../lease/signals.js';
 import type { LockStore } from '../store.js';
-import { Sleep } from '../waiting/sleep.js';
+import { sleepUnlessAborted } from '../waiting/sleep.js';
 import { acquireInLine } from './acquire.js';
 import { runUnder } from './locked.js';
 
@@ -88,14 +87,6 @@ async function campaign(lock: Lock, options: ResolvedOptions): Promise<Lease> {
   }
 }
 
-/** Sleeps for `ms` milliseconds, or until `signal` aborts. */
-async function sleepUnlessAborted(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  const sleep = new Sleep(ms);
-  const stopListening = signal && onAbort(signal, () => sleep.end());
-  await sleep.over;
-  stopListening?.();
-}
-
 /** The value of the body, or undefined if it ended because its signal had aborted. */
 async function serve<T>(
   lease: Lease,
@@ -111,7 +102,7 @@ async function serve<T>(
 }
 
 /** Whether an error, or one of its causes, only says that the signal of the lease has aborted. */
-function isEcho(error: unknown, { name, signal }: Lease): boolean {
+export function isEcho(error: unknown, { name, signal }: Lease): boolean {
   return [...causesOf(error)].some((each) => {
     const isLoss = each instanceof LeaseLostError && each.lock === name;
     return each === signal.reason || isLoss || Object(each).name === 'AbortError';

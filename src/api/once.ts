@@ -5,6 +5,8 @@ import { clock, pause } from '../base/clock.js';
 import type { WithDurations } from '../base/duration.js';
 import { LeaseLostError, StoreError } from '../base/errors.js';
 import { lockNamed, periodLock } from '../base/names.js';
+import { periodWarning } from '../base/periods.js';
+import { warnOnce } from '../base/warnings.js';
 import { attempt, inTime } from '../lease/attempt.js';
 import { HeldLease, type Lease } from '../lease/lease.js';
 import {
@@ -16,7 +18,7 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../lease/options.js';
-import { LockRequest } from '../lease/request.js';
+import { type Lock, LockRequest } from '../lease/request.js';
 import type { LockStore } from '../store.js';
 import { acquireInLine } from './acquire.js';
 import { type Outcome, runUnder } from './locked.js';
@@ -42,8 +44,8 @@ interface Ended<T> {
 
 /**
  * Runs `body` once for each period. If that has been done for this period, it returns `{ ran: false, reason: 'done' }`.
- * If another process is running it, and has not ended after `wait`, it returns `{ ran: false, reason: 'held' }`. If the
- * body fails, or its process dies, another server can run it.
+ * If another process still holds the lock after `wait`, for any period, it returns `{ ran: false, reason: 'held' }`. If
+ * the body fails, or its process dies, another server can run it.
  *
  * ```ts
  * await once(store, 'import', '2026-11-24T05', (lease) => runImport(lease.signal));
@@ -81,17 +83,47 @@ export async function once<T>(
   const { retain: retention = 24 * 3_600_000 } = options;
   checkRecording(name, store, body);
   const retain = readTime(lockNamed(name), 'retain', retention, 1, store.maxTtl);
-  const taking = { ...terms, minHold: 0, maxHold: Infinity };
-  const lease = await acquireInLine({ store, name }, taking);
+  const warning = periodWarning(period, options.retain === undefined ? undefined : retain);
+  if (warning) warnOnce(warning, 'DLOCK_SUSPICIOUS_PERIOD');
+  const lock = { store, name };
+  const lease = await acquireInLine(lock, withoutHolds(terms));
   if (!lease) return { ran: false, reason: 'held' };
+  return runOnce(lease, doneMark(lock, period, retain, terms.timeout), body, terms);
+}
+
+/** `maxHold` only counts from the start of the body, and `minHold` only if the body succeeds. */
+function withoutHolds(terms: ResolvedOptions): ResolvedOptions {
+  return { ...terms, minHold: 0, maxHold: Infinity };
+}
+
+/** The requests for the mark which says, for `retain` milliseconds, that a period is done. */
+export function doneMark(
+  { store, name }: Lock,
+  period: string,
+  retain: number,
+  timeout: number,
+): LockRequest {
+  return new LockRequest({ store, name: periodLock(name, period) }, doneToken, {
+    ttl: retain,
+    timeout,
+  });
+}
+
+/** Runs the body under `lease` unless the period is done, marks it as done, and releases the lease. */
+export async function runOnce<T>(
+  lease: HeldLease,
+  done: LockRequest,
+  body: (lease: Lease, run: Run) => T | Promise<T>,
+  terms: ResolvedOptions,
+): Promise<Outcome<T, 'held' | 'done'>> {
   const start = clock.monotonic();
-  const { timeout } = terms;
-  const ofPeriod = { store, name: periodLock(name, period) };
-  const done = new LockRequest(ofPeriod, doneToken, { ttl: retain, timeout });
   const run = async (): Promise<Ended<T>> => {
-    const periodLease = await acquirePeriod(lease, done, taking);
+    const periodLease = await acquirePeriod(lease, done, withoutHolds(terms));
     if ('ran' in periodLease) return { outcome: periodLease, stands: true };
     for (const each of [lease, periodLease]) each.limitHold(terms.maxHold);
+    lease.tieTo(periodLease);
+    // Reading it prevents a warning about an unnoticed loss: the signal of `lease` reports the loss of both.
+    void periodLease.signal;
     return runPeriod(lease, periodLease, done, body);
   };
   const { outcome } = await runUnder(lease, run, {

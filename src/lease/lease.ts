@@ -36,8 +36,8 @@ export interface Lease extends AsyncDisposable {
   readonly fence: number | undefined;
   /**
    * Aborts when the lease is lost, no later than it expires. Its reason is a `LeaseLostError`. A release removes its
-   * listeners, and aborts it only if the store says that the lease had been lost before. Under `lead`, it also aborts
-   * when the caller's own signal does.
+   * listeners, and aborts it only if the store says that the lease had been lost before. Under `lead` and `schedule`, it
+   * also aborts when these are stopped.
    */
   readonly signal: AbortSignal;
   /** True only while the lease is certainly valid. Judged by the clock, without a request to the store. */
@@ -98,6 +98,17 @@ export class HeldLease implements Lease {
   /** The lease ends `maxHold` milliseconds after `start`, however often it is renewed. */
   limitHold(maxHold: number, start = now()): void {
     this.#state.limitHold(maxHold, start);
+  }
+
+  /** From now on, the loss of either lease ends the other, too, whose lock is then left to expire. */
+  tieTo(other: HeldLease): void {
+    this.#state.partner = other.#state;
+    other.#state.partner = this.#state;
+  }
+
+  /** Whether the caller has read `signal`. */
+  get isWatched(): boolean {
+    return this.#signal !== undefined;
   }
 
   get name(): string {

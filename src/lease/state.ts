@@ -58,6 +58,8 @@ export class LeaseState implements LocalLease {
   #loss: LeaseLostError | undefined;
   /** Created when somebody reads `lost`. */
   #controller: AbortController | undefined;
+  /** A lease that is lost together with this one. */
+  partner: LeaseState | undefined;
 
   constructor(request: LockRequest, isRenewed: boolean, handle: WeakKey) {
     this.request = request;
@@ -174,6 +176,7 @@ export class LeaseState implements LocalLease {
     });
     // The store may keep the lock for longer, if it rounded the ttl up or carried out the last extension late.
     if (isHeldTooLong) this.request.giveBack(left);
+    if (this.partner && this.partner.#phase === 'held') this.partner.lose(loss);
   }
 
   /** If the lease has expired, this publishes the loss first. */

@@ -1,4 +1,5 @@
 /** A pause that can be cut short. */
+import { onAbort } from '../base/abort.js';
 import { clock } from '../base/clock.js';
 
 export class Sleep {
@@ -29,4 +30,16 @@ export class Sleep {
     clock.clearTimer(this.#timer);
     this.#end();
   }
+}
+
+/** Sleeps for `ms` milliseconds, or until one of the signals aborts. */
+export async function sleepUnlessAborted(
+  ms: number,
+  ...signals: (AbortSignal | undefined)[]
+): Promise<void> {
+  if (signals.some((signal) => signal?.aborted)) return;
+  const sleep = new Sleep(ms);
+  const listeners = signals.map((signal) => signal && onAbort(signal, () => sleep.end()));
+  await sleep.over;
+  for (const stopListening of listeners) stopListening?.();
 }

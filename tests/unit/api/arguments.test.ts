@@ -76,11 +76,11 @@ describe('unknown options', () => {
 test('a function in the place of the options has a message of its own', async () => {
   const body = () => {};
   const swapped = locked(store, 'import', { wait: 1 } as never, body as never);
-  await assertRefused(swapped, TypeError, /The body.*must be a function.*\[object Object\]/);
+  await assertRefused(swapped, TypeError, /The body.*must be a function.*an object with/);
   const missing = once(store, 'import', 'now', undefined as never);
   await assertRefused(missing, TypeError, /The body.*not undefined/);
   const withoutPeriod = once(store, 'import', body as never, undefined as never);
-  await assertRefused(withoutPeriod, TypeError, /The period.*not \[object Function\]/);
+  await assertRefused(withoutPeriod, TypeError, /The period.*not a function/);
   const withoutStore = locked('import' as never, body as never, undefined as never);
   await assertRefused(
     withoutStore,

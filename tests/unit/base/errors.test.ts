@@ -80,7 +80,7 @@ test('the reason is found at any depth of an error and its causes', () => {
     [new Error(''), 'Error'],
     ['a word', '"a word"'],
     [undefined, 'undefined'],
-    [Object.create(null), '[object Object]'],
+    [Object.create(null), 'an empty object'],
   ];
   for (const [error, reason] of reasons) assert.equal(reasonOf(error), reason);
 });
