@@ -21,6 +21,7 @@ export {
   StoreError,
 } from './base/errors.js';
 export { type DlockEvents, type LeaseEvent, type LockEvent, subscribe } from './base/events.js';
+export { followFakeTimers } from './base/fake-timers.js';
 export type { Lease } from './lease/lease.js';
 export type { Leases } from './lease/leases.js';
 export type { AcquireOptions, LeadOptions, LeaseOptions, OnceOptions } from './lease/options.js';

@@ -39,6 +39,15 @@ export interface DlockEvents {
   'handed-over': LeaseEvent & { ttl: number; heldFor: number };
   /** A request to the store failed; `error` is a `StoreError`. */
   'store-error': LeaseEvent & { operation: Operation; error: Error };
+  /**
+   * This server's part in a run of `schedule` has ended. `ran`: the body succeeded here. `done`: elsewhere. `held`:
+   * `wait` ran out. `failed`: the body threw, or exceeded `maxHold`. `lost`: the lease was lost, and another outcome
+   * follows. `missed`: this server gave up without seeing the run done. `error` is what `onError` gets.
+   */
+  'scheduled-run': LockEvent & {
+    outcome: 'ran' | 'done' | 'held' | 'failed' | 'lost' | 'missed' | 'stopped';
+    error: unknown;
+  };
 }
 
 /** The details of all events. */
@@ -70,6 +79,7 @@ const channels = {
   released: channel('dlock:released'),
   'handed-over': channel('dlock:handed-over'),
   'store-error': channel('dlock:store-error'),
+  'scheduled-run': channel('dlock:scheduled-run'),
 } satisfies Record<EventName, unknown>;
 
 /**

@@ -34,6 +34,7 @@ export interface InstrumentOptions {
  * - `dlock.losses`: a counter, by `dlock.loss.reason`: `expired`, `not_ours` or `max_hold`.
  * - `dlock.refusals`: a counter.
  * - `dlock.store.errors`: a counter, by `dlock.store.operation`.
+ * - `dlock.runs`: a counter of the runs of `schedule`, by `dlock.run.outcome`.
  *
  * Each lease has two spans, one for the wait and one for the hold. Both are children of the span in which the caller
  * requested the lock. They carry the whole name of the lock, the fence, and the first 8 characters of the token.

@@ -22,6 +22,7 @@ export function recordMetrics(meter: Meter, groupOf: (name: string) => string): 
   const refusals = counter('dlock.refusals', '{refusal}', 'Requests for a lock that others held');
   const losses = counter('dlock.losses', '{loss}', 'Leases that ended without a release');
   const errors = counter('dlock.store.errors', '{error}', 'Requests that the store did not answer');
+  const runs = counter('dlock.runs', '{run}', 'Scheduled runs, as this server saw them end');
 
   const group = ({ name }: { name: string }) => ({ 'dlock.lock.group': groupOf(name) });
   const recordWait = (event: { name: string; waitedFor: number }, outcome: string) =>
@@ -49,5 +50,14 @@ export function recordMetrics(meter: Meter, groupOf: (name: string) => string): 
     subscribe('store-error', (event) =>
       errors.add(1, { ...group(event), 'dlock.store.operation': event.operation }),
     ),
+    subscribe('scheduled-run', (event) => {
+      // The series that need an alert start at 0, too.
+      for (const outcome of new Set([event.outcome, 'failed', 'missed'])) {
+        runs.add(Number(outcome === event.outcome), {
+          ...group(event),
+          'dlock.run.outcome': outcome,
+        });
+      }
+    }),
   ];
 }
