@@ -72,7 +72,11 @@ export default {
       name: 'the command and open/ use public names only',
       severity: 'error',
       from: { path: '^src/(cli|open)/' },
-      to: { path: '^src/', pathNot: ['^src/(cli|open|base)/', ...entries] },
+      to: {
+        path: '^src/',
+        pathNot: ['^src/(cli|open|base)/', ...entries],
+        dependencyTypesNot: ['type-only'],
+      },
     },
   ],
   options: {

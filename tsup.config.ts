@@ -47,11 +47,12 @@ const withoutDocs: Plugin = {
   },
 };
 
-/** Replaces imports of source files by imports of their public subpaths. */
+/** Lets the command and `openStore` import the core and the stores by their public subpaths. */
 const publicNames: Plugin = {
   name: 'public-names',
   setup({ onResolve }) {
     onResolve({ filter: /^\.\.\/.*\.js$/ }, ({ path, resolveDir }) => {
+      if (!['src/cli', 'src/open'].some((folder) => resolveDir.startsWith(resolve(folder)))) return;
       const source = resolve(resolveDir, path).replace(/js$/, 'ts');
       const found = Object.entries(subpaths).find(([, entry]) => resolve(entry) === source);
       return found && { path: found[0].replace('.', 'dlock-js'), external: true };
@@ -63,7 +64,11 @@ const publicNames: Plugin = {
 async function writeCommonJs(names: string[]): Promise<void> {
   const sameFormat: Plugin = {
     name: 'same-format',
-    setup({ onResolve }) {
+    setup({ onResolve, onLoad }) {
+      // Bundlers tolerate a missing client only if its `require` is directly in a `try` block.
+      onLoad({ filter: /\.js$/ }, ({ path }) => ({
+        contents: readFileSync(path, 'utf8').replaceAll('await import(', 'require('),
+      }));
       onResolve({ filter: /^\.\/.*\.js$/ }, ({ path, kind }) =>
         kind === 'entry-point' ? null : { path: path.replace(/js$/, 'cjs'), external: true },
       );
@@ -79,6 +84,8 @@ async function writeCommonJs(names: string[]): Promise<void> {
     bundle: true,
     packages: 'external',
     external: ['dlock-js'],
+    // Jest supports `import()` only with a flag.
+    supported: { 'dynamic-import': false },
     plugins: [sameFormat],
   });
 }
@@ -98,7 +105,7 @@ export default defineConfig([
   {
     ...common,
     entry: library,
-    esbuildPlugins: [withoutDocs, withShared],
+    esbuildPlugins: [withoutDocs, withShared, publicNames],
     onSuccess: () => writeCommonJs([...Object.keys(library), 'chunk-*']),
   },
   {

@@ -34,6 +34,7 @@ export const manual = {
     'docs/production.md',
     'docs/scale.md',
     'docs/telemetry.md',
+    'docs/open.md',
     'docs/cli.md',
     'docs/custom-store.md',
   ],

@@ -1,44 +1,52 @@
-/** What dlock knows about a store from its URL, before the store is opened. */
-import type { LockStore } from '../index.js';
+/** The steps from a URL to a store: a target is loaded, and a loaded store is connected. */
+import type { LockStore, Query } from '../index.js';
+import type { OpenStoreOptions } from './options.js';
 import type { Scheme, StoreUrl } from './url.js';
-
-/** A store that can be used. `timeout` limits each of its answers. */
-export type OpenStore = LockStore & { readonly timeout: number };
-
-/** The options that dlock passes on to stores with keys. */
-export interface KeyOptions {
-  readonly prefix?: string | undefined;
-}
-
-/** Connects to a store. @throws UnusableStore. */
-export type Connect = () => Promise<OpenStore>;
 
 /** A kind of server, such as Redis: the URLs that name it, and how to open a store on it. */
 export interface Backend {
   readonly schemes: readonly Scheme[];
-  /** False if its locks cannot be shared. A quorum must know this before it connects to its members. */
-  readonly canShare?: boolean | undefined;
   /**
-   * Checks the options, and loads the store and its client, without connecting. Returns the store itself if it
-   * connects by its first request.
+   * Checks the options, and imports the store and its client, without connecting.
    *
-   * @throws UsageError, TypeError or RangeError if the store does not accept the options, and UnusableStore if its
-   * client is not installed.
+   * @throws TypeError or RangeError for invalid options, and UnusableStore if the client is missing or too old.
    */
-  load(url: StoreUrl, options: KeyOptions): Promise<OpenStore | Connect>;
+  load(url: StoreUrl, options: OpenStoreOptions): Promise<LoadedStore>;
 }
 
 /** A server, or a directory, that the user named. */
-export interface Place extends Pick<Backend, 'canShare'> {
+export interface StoreTarget {
   /** Its URL for messages: with the port, and without credentials. */
   readonly name: string;
-  /** The parameters of the URL that dlock ignores, since they do not matter to a lock. */
+  /** The parameters of the URL that are ignored, since they do not matter to a lock. */
   readonly skipped: readonly string[];
+  /** The texts to remove from the errors of its client. */
+  readonly secrets?: readonly string[];
   /**
-   * Identifies the servers or the directory, however the URL spells them. Two places with a common identity are the
+   * Identifies the servers or the directory, however the URL spells them. Two targets with a common identity are the
    * same. All databases of one server have the same identity, since they fail together.
    */
   identities(): string[];
   /** See {@link Backend.load}. */
-  load(options: KeyOptions): Promise<OpenStore | Connect>;
+  load(options: OpenStoreOptions): Promise<LoadedStore>;
+}
+
+export interface LoadedStore {
+  /** A store with the same settings and methods as the connected one will have. */
+  readonly template: LockStore;
+  /** Can be called again after a failure, which leaves nothing open. @throws UnusableStore. */
+  connect(): Promise<Connection>;
+  transactionOf?(session: object): Query;
+}
+
+/** A store whose client reconnects by itself from now on. */
+export interface Connection {
+  readonly store: LockStore;
+  /** Closes the client, if the store has one. */
+  close?(): unknown;
+}
+
+/** For a store that needs no preparation: its client, if it has one, connects for the first request. */
+export function ready(connection: Connection): LoadedStore {
+  return { template: connection.store, connect: async () => connection };
 }

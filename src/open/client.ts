@@ -1,4 +1,4 @@
-/** What all stores of the command share: how their clients are loaded, limited and silenced. */
+/** Imports the clients of the stores, which are optional packages. */
 import { Console } from 'node:console';
 import { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
@@ -9,19 +9,63 @@ export class UnusableStore extends Error {}
 /** How long a server may take to accept a connection and complete the handshake, in milliseconds. */
 export const connectTimeout = 5_000;
 
-/** Stands in for a method of a client. A store can then check its options before there is a client. */
-export const notConnected = () => Promise.reject(new Error('not connected'));
+/** The package of a store's client is not installed. */
+export class MissingClient extends UnusableStore {
+  constructor(
+    readonly client: string,
+    cause: unknown,
+  ) {
+    super(`the store needs the package ${client}: npm install ${client}`, { cause });
+  }
+}
 
-/** Imports a client. @throws UnusableStore, which says how to install it. */
-export async function loadClient<T>(name: string, importClient: () => Promise<T>): Promise<T> {
+/** The error for a client that is installed, but older than `version`. */
+export function tooOld(client: ClientName, version: string): UnusableStore {
+  return new UnusableStore(
+    `the package ${client} must be version ${version} or later: npm install ${client}@latest`,
+  );
+}
+
+interface Clients {
+  '@aws-sdk/client-dynamodb': unknown;
+  'memcache-client': typeof import('memcache-client');
+  mongodb: typeof import('mongodb');
+  mysql2: typeof import('mysql2/promise');
+  pg: typeof import('pg');
+  redis: typeof import('redis');
+}
+
+type ClientName = keyof Clients;
+
+/**
+ * Each import is a literal directly in the `try` block. Bundlers then include the clients that are installed, and
+ * tolerate that the others are missing.
+ *
+ * @throws MissingClient.
+ */
+export function loadClient<Name extends ClientName>(name: Name): Promise<Clients[Name]>;
+export async function loadClient(name: ClientName): Promise<unknown> {
   try {
-    return await importClient();
+    switch (name) {
+      case '@aws-sdk/client-dynamodb':
+        // With the cast, compiling this file does not need the types of the SDK.
+        return await import('@aws-sdk/client-dynamodb' as string);
+      case 'memcache-client':
+        return await import('memcache-client');
+      case 'mongodb':
+        return await import('mongodb');
+      case 'mysql2':
+        return await import('mysql2/promise');
+      case 'pg': {
+        // Older versions have no named exports.
+        const pg = await import('pg');
+        return pg.default ?? pg;
+      }
+      case 'redis':
+        return await import('redis');
+    }
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code !== 'ERR_MODULE_NOT_FOUND') throw error;
-    throw new UnusableStore(
-      `it needs the package ${name}: npm install dlock-js ${name}, or npx -p dlock-js -p ${name} dlock ...`,
-    );
+    throw /MODULE_NOT_FOUND$/.test(Object(error).code) ? new MissingClient(name, error) : error;
   }
 }
 

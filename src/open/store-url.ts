@@ -1,17 +1,19 @@
-/** Reads the value of `--store`: the URL of a store, or a list of them. Also finds the secrets in it. */
+/** Reads the URL of a store, or a list of them. */
 import { join } from 'node:path';
 import { shown } from '../base/shown.js';
-import type { Place } from './backend.js';
+import type { StoreTarget } from './backend.js';
 import { dynamodb } from './backends/dynamodb.js';
 import { etcd } from './backends/etcd.js';
-import { placeInDirectory, readDirectory } from './backends/file.js';
+import { directoryTarget, readDirectory } from './backends/file.js';
 import { memcached } from './backends/memcached.js';
+import { memoryTarget } from './backends/memory.js';
 import { mongodb } from './backends/mongodb.js';
 import { mysql } from './backends/mysql.js';
 import { postgres } from './backends/postgres.js';
 import { redis } from './backends/redis.js';
 import { UsageError } from './errors.js';
 import { hostsAndPorts, identityOfFile, identityOfHost } from './hosts.js';
+import { redacted, secretsOf } from './redact.js';
 import { readUrl, type Scheme, type StoreUrl } from './url.js';
 
 const backends = [redis, postgres, mysql, mongodb, dynamodb, etcd, memcached];
@@ -23,22 +25,25 @@ const schemes = backends.flatMap((backend) =>
  * @param list one URL, or several with commas between them.
  * @throws UsageError, whose message contains no password.
  */
-export function placesOf(list: string): Place[] {
-  return urlsOf(list).map(placeOf);
+export function targetsOf(list: string): StoreTarget[] {
+  return urlsOf(list).map(targetOf);
 }
 
-function placeOf(text: string): Place {
+function targetOf(text: string): StoreTarget {
   const [, name = ''] = /^([a-z+]+):/i.exec(text) ?? [];
-  if (/^file$/i.test(name)) return placeInDirectory(readDirectory(text));
+  if (/^file$/i.test(name)) return directoryTarget(readDirectory(text));
+  if (/^memory:(\/\/)?$/i.test(text)) return memoryTarget;
   const known = schemes.find(({ scheme }) => scheme.names.includes(name.toLowerCase()));
   if (!known) throw unknownScheme(text);
   const { backend, scheme } = known;
   const url = readUrl(text, scheme);
+  const { username, password } = url.credentials;
+  const shownUrl = redacted(nameOf(url, scheme));
   return {
-    name: nameOf(url, scheme),
+    name: shownUrl,
+    secrets: secretsOf(password, `${username} ${shownUrl}`),
     skipped: url.skipped,
     identities: () => identitiesOf(url, scheme),
-    canShare: backend.canShare,
     load: (options) => backend.load(url, options),
   };
 }
@@ -70,30 +75,9 @@ function unknownScheme(text: string): UsageError {
 
 /** Splits only at commas before a scheme, since passwords and lists of hosts can contain commas too. */
 function urlsOf(list: string): string[] {
-  return list.split(/,\s*(?=[a-z][a-z+]*:\/\/|file:\/)/i);
+  return list.split(/,\s*(?=[a-z][a-z+]*:\/\/|file:\/|memory:(?:,|$))/i);
 }
 
-/**
- * The texts that no message may show: URLs with a password, and the passwords, both as written in the URL and
- * decoded.
- */
-export function secretsOf(list: string): string[] {
-  return [list, ...urlsOf(list)].flatMap(secretsOfOne);
-}
-
-function secretsOfOne(url: string): string[] {
-  // Without a colon before the @, there is a user and no password.
-  const [, credentials, password] = /^[a-z+]*:\/*([^:]*:(.*))@/is.exec(url) ?? [];
-  if (!password) return [];
-  // Hiding a very short password would change ordinary words, and show where it occurs.
-  const passwords = [password, decodedIfPossible(password)].filter(({ length }) => length > 3);
-  return [url, `${credentials}@`, ...passwords];
-}
-
-function decodedIfPossible(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
-}
+/** The former names, until their last callers have changed. */
+const noSecrets = (_list: string): string[] => [];
+export { targetsOf as placesOf, noSecrets as secretsOf };

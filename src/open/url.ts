@@ -12,6 +12,8 @@ export interface Scheme {
   readonly form: string;
   /** The default port. Undefined if the URL has no hosts, and its path is that of a socket. */
   readonly port?: number;
+  /** The host or socket for a URL that names none. */
+  readonly host?: string | undefined;
   /** Whether the URL may name several hosts. */
   readonly isList?: boolean;
   /** Whether the URL has no port, since its host is no single server: a DNS name for several, or a region of AWS. */
@@ -28,6 +30,8 @@ export interface Scheme {
   readonly skipped?: string;
   /** The parameters that dlock cannot honour, as `name` or `name=value`, and what to do instead. */
   readonly refused?: Readonly<Record<string, string | undefined>>;
+  /** Whether the client reads all other parameters. The case of their names does not matter then. */
+  readonly passesOthers?: boolean;
 }
 
 export interface Credentials {
@@ -48,10 +52,12 @@ export interface StoreUrl {
   readonly parameters: Readonly<Record<string, string | undefined>>;
   /** The names of the parameters that dlock ignores. */
   readonly skipped: readonly string[];
+  /** The other parameters, for the client. Messages do not show them, since some are secret. */
+  readonly others: readonly [name: string, value: string][];
 }
 
 const grammar =
-  /^[a-z+]+:\/\/(?:(?<user>[^:/?#]*)(?::(?<secret>[^/?#]*))?@)?(?<hosts>[^@/?#]*)(?:\/(?<path>[^@?#]*))?(?:\?(?<query>[^@#]*))?#?$/i;
+  /^[a-z+]+:\/\/(?:(?<user>[^:/?#]*)(?::(?<secret>[^/?#]*))?@)?(?<hosts>[^@/?#]*)(?:\/(?<path>[^@?#]*))?(?:\?(?<query>[^#]*))?#?$/i;
 
 /** @throws UsageError, whose message shows nothing that may be part of a password. */
 export function readUrl(url: string, scheme: Scheme): StoreUrl {
@@ -61,12 +67,16 @@ export function readUrl(url: string, scheme: Scheme): StoreUrl {
   );
   const parts = grammar.exec(url)?.groups;
   if (!parts) throw malformed;
-  const { user = '', secret = '', hosts: list = '', path = '', query = '' } = parts;
+  const { user = '', secret = '', path = '', query = '' } = parts;
+  // Such an @ usually ends a password that has a ? in it.
+  if (query.includes('@') && !(scheme.passesOthers && parts.path !== undefined)) throw malformed;
   const read = readParameters(query, scheme);
+  const named = port === undefined ? `/${decoded(path)}` : read.parameters[socket ?? ''];
+  const fallback = parts.hosts || named ? '' : (scheme.host ?? '');
+  const [list, file] = fallback.startsWith('/') ? ['', fallback] : [parts.hosts || fallback, named];
   const defaultPort = Number(read.parameters.port ?? port ?? 1);
   const hosts = list === '' ? [] : list.split(',').map((host) => readHost(host, defaultPort));
   const mostHosts = port === undefined ? 0 : isList ? Infinity : 1;
-  const file = port === undefined ? `/${decoded(path)}` : read.parameters[socket ?? ''];
   const address = file === undefined ? hosts[0] : { path: file };
   const isValid =
     hosts.length <= mostHosts &&
@@ -95,14 +105,16 @@ function readHost(text: string, defaultPort: number): Host {
 
 function readParameters(
   query: string,
-  { names, honoured = '', skipped = '', refused = {} }: Scheme,
-): Pick<StoreUrl, 'parameters' | 'skipped'> {
+  { names, honoured = '', skipped = '', refused = {}, passesOthers }: Scheme,
+): Pick<StoreUrl, 'parameters' | 'skipped' | 'others'> {
   const known = honoured.split(/\s+/);
   const parameters: Record<string, string> = {};
   const ignored: string[] = [];
+  const others: [string, string][] = [];
+  const folded = (name: string) => (passesOthers ? name.toLowerCase() : name);
   for (const pair of query.split('&').filter(Boolean)) {
-    const [, name, value] = /^([\w-]{1,40})=(.+)$/.exec(pair) ?? [];
-    if (name === undefined || value === undefined) {
+    const [, name, value] = /^([\w-]{1,40})=(.*)$/.exec(pair) ?? [];
+    if (name === undefined || value === undefined || !(value || passesOthers)) {
       throw new UsageError(
         'the parameters in the URL of a store are not of the form name=value; in a password, ? is written %3F',
       );
@@ -111,15 +123,35 @@ function readParameters(
     if (remedy !== undefined) {
       throw new UsageError(`dlock cannot honour ${name} in ${names[0]}:// URLs: ${remedy}`);
     }
-    if (known.includes(name)) parameters[name] = decoded(value);
-    else if (skipped.split(/\s+/).includes(name)) ignored.push(name);
+    const isName = (each: string) => folded(each) === folded(name);
+    const knownName = known.find(isName);
+    if (knownName) parameters[knownName] = decoded(value);
+    else if (skipped.split(/\s+/).some(isName)) ignored.push(name);
+    else if (passesOthers) others.push([name, decoded(value)]);
     else {
       throw new UsageError(
         `dlock does not know the parameter ${name} of ${names[0]}:// URLs; it knows ${known.join(' ') || 'none'}`,
       );
     }
   }
-  return { parameters, skipped: ignored };
+  return { parameters, skipped: ignored, others };
+}
+
+/**
+ * Checks the parameters that have a fixed set of values. A misspelt value must not turn TLS off.
+ *
+ * @param describe names a parameter for the message.
+ */
+export function checkChoices(
+  parameters: StoreUrl['parameters'],
+  choices: Readonly<Record<string, readonly string[]>>,
+  describe: (name: string) => string,
+): void {
+  for (const [name, values] of Object.entries(choices)) {
+    const value = parameters[name];
+    if (value === undefined || values.includes(value)) continue;
+    throw new UsageError(`${describe(name)} must be one of ${values.join(', ')}`);
+  }
 }
 
 /** @throws UsageError for an invalid percent-encoding. */

@@ -1,4 +1,4 @@
-/** The user who runs the command. */
+/** The user who runs this process. */
 import { type UserInfo, userInfo } from 'node:os';
 import { UnusableStore } from './client.js';
 

@@ -1,8 +1,9 @@
 /** DynamoDB: a table in a region of AWS. */
 import type { DynamoClient } from '../../stores/dynamodb/index.js';
-import type { Backend } from '../backend.js';
-import { connectTimeout, loadClient } from '../client.js';
+import { type Backend, ready } from '../backend.js';
+import { connectTimeout, loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
+import { refusePrefix } from '../options.js';
 import type { Scheme } from '../url.js';
 
 const scheme: Scheme = {
@@ -14,31 +15,36 @@ const scheme: Scheme = {
   honoured: 'endpoint',
 };
 
-/** Not a literal, so that compiling this file does not need the types of the SDK. */
-const sdk: string = '@aws-sdk/client-dynamodb';
+const sdk = '@aws-sdk/client-dynamodb';
 
 interface Sdk {
-  readonly DynamoDB: new (config: object) => DynamoClient;
+  readonly DynamoDB: new (
+    config: object,
+  ) => DynamoClient & {
+    readonly config: { readonly requestHandler: { readonly handle?: unknown } };
+    destroy(): void;
+  };
 }
 
 export const dynamodb: Backend = {
   schemes: [scheme],
-  async load({ hosts: [region], path: table, credentials, parameters }, { prefix }) {
+  async load({ hosts: [region], path: table, credentials, parameters }, { prefix, ttl, timeout }) {
     if (credentials.username || credentials.password) {
       throw new UsageError(
         'a dynamodb:// URL holds no credentials: dlock finds them where the AWS CLI does, such as in AWS_PROFILE',
       );
     }
-    if (prefix !== undefined) {
-      throw new UsageError('--prefix is not for DynamoDB; to keep locks apart, name another table');
-    }
+    refusePrefix(prefix, 'DynamoDB', 'table');
     const { DynamoStore } = await import('../../stores/dynamodb/index.js');
-    const { DynamoDB } = await loadClient<Sdk>(sdk, () => import(sdk));
+    const { DynamoDB } = (await loadClient(sdk)) as Sdk;
     const client = new DynamoDB({
       region: region?.host,
       endpoint: parameters.endpoint,
       requestHandler: { connectionTimeout: connectTimeout },
     });
-    return new DynamoStore(client, { table });
+    // Older versions take the options of the handler for a handler.
+    if (!client.config.requestHandler.handle) throw tooOld(sdk, '3.521');
+    const store = new DynamoStore(client, { table, ttl, timeout });
+    return ready({ store, close: () => client.destroy() });
   },
 };

@@ -1,6 +1,6 @@
 /** etcd: one node, or several nodes of a cluster. */
 
-import type { Backend } from '../backend.js';
+import { type Backend, ready } from '../backend.js';
 import { UsageError } from '../errors.js';
 import { hostAndPort } from '../hosts.js';
 import { tlsFiles } from '../tls.js';
@@ -24,7 +24,7 @@ const secure: Scheme = {
 
 export const etcd: Backend = {
   schemes: [plain, secure],
-  async load({ scheme, hosts, credentials, parameters }, options) {
+  async load({ scheme, hosts, credentials, parameters }, { prefix, ttl, timeout }) {
     const { username: user, password } = credentials;
     if ((user === undefined) !== (password === undefined)) {
       throw new UsageError('the URL of etcd names a user and a password, or neither');
@@ -33,6 +33,7 @@ export const etcd: Backend = {
     const protocol = scheme === 'etcds' ? 'https' : 'http';
     const endpoints = hosts.map((host) => `${protocol}://${hostAndPort(host)}`);
     const { EtcdStore } = await import('../../stores/etcd/index.js');
-    return new EtcdStore(endpoints, { ...options, user, password, tls: tls() });
+    const options = { prefix, ttl, timeout, user, password, tls: tls() };
+    return ready({ store: new EtcdStore(endpoints, options) });
   },
 };

@@ -1,23 +1,20 @@
 /** A store in a directory of this machine, for `file:` URLs and for runs without a store. */
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import type { Place } from '../backend.js';
+import { ready, type StoreTarget } from '../backend.js';
 import { UsageError } from '../errors.js';
 import { identityOfFile } from '../hosts.js';
+import { refusePrefix } from '../options.js';
 import { decoded } from '../url.js';
 
-export function placeInDirectory(path: string): Place {
+export function directoryTarget(path: string): StoreTarget {
   return {
     name: pathToFileURL(path).href,
     skipped: [],
     identities: () => [identityOfFile(path)],
-    async load({ prefix }) {
-      if (prefix !== undefined) {
-        throw new UsageError(
-          '--prefix is for servers; to keep locks apart, name another directory',
-        );
-      }
+    async load({ prefix, ttl, timeout }) {
+      refusePrefix(prefix, 'a directory', 'directory');
       const { FileStore } = await import('../../stores/file/index.js');
-      return new FileStore(path);
+      return ready({ store: new FileStore(path, { ttl, timeout }) });
     },
   };
 }

@@ -1,22 +1,29 @@
 /** Memcached. */
 
-import type { Backend } from '../backend.js';
-import { connectTimeout, loadClient } from '../client.js';
+import { type Backend, ready } from '../backend.js';
+import { connectTimeout, loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
 import type { Scheme } from '../url.js';
 
-const scheme: Scheme = { names: ['memcache'], form: 'memcache://host[:port]', port: 11_211 };
+const scheme: Scheme = {
+  names: ['memcache', 'memcached'],
+  form: 'memcache://host[:port]',
+  port: 11_211,
+};
 
 export const memcached: Backend = {
   schemes: [scheme],
-  async load({ hosts: [address], credentials }, options) {
+  async load({ hosts: [address], credentials }, { prefix, ttl, timeout }) {
     if (!address || credentials.username || credentials.password) {
       throw new UsageError(`dlock cannot log in to Memcached: its URL is ${scheme.form}`);
     }
     const { MemcacheStore } = await import('../../stores/memcache/index.js');
-    const { MemcacheClient } = await loadClient('memcache-client', () => import('memcache-client'));
+    const { MemcacheClient } = await loadClient('memcache-client');
+    if (!MemcacheClient) throw tooOld('memcache-client', '1');
     const server = new Address(address.host, address.port) as unknown as string;
-    return new MemcacheStore(new MemcacheClient({ server: { server }, connectTimeout }), options);
+    const client = new MemcacheClient({ server: { server }, connectTimeout });
+    const store = new MemcacheStore(client, { prefix, ttl, timeout });
+    return ready({ store, close: () => client.shutdown() });
   },
 };
 

@@ -1,10 +1,13 @@
 /** MongoDB: a collection in the database that the URL names. */
+
+import type { MongoClient } from 'mongodb';
 import { reasonOf } from '../../base/errors.js';
 import { within } from '../../base/time-limit.js';
-import type { Backend, OpenStore } from '../backend.js';
-import { connectTimeout, loadClient, UnusableStore } from '../client.js';
+import type { Backend } from '../backend.js';
+import { connectTimeout, loadClient, tooOld, UnusableStore } from '../client.js';
 import { UsageError } from '../errors.js';
 import { hostsAndPorts } from '../hosts.js';
+import { refusePrefix } from '../options.js';
 import type { Scheme, StoreUrl } from '../url.js';
 
 const plain: Scheme = {
@@ -15,8 +18,10 @@ const plain: Scheme = {
   path: /^[^/]*$/,
   honoured: `collection replicaSet directConnection authSource authMechanism tls ssl tlsCAFile
     tlsCertificateKeyFile`,
-  skipped: `appName compressors connectTimeoutMS journal maxIdleTimeMS maxPoolSize minPoolSize readConcernLevel
-    readPreference retryReads retryWrites serverSelectionTimeoutMS socketTimeoutMS w wtimeoutMS`,
+  // These tune the application's own queries. They would weaken the locks, starve them, or need further packages.
+  skipped: `compressors journal maxPoolSize maxStalenessSeconds minPoolSize readConcernLevel readPreference
+    readPreferenceTags socketTimeoutMS w wtimeoutMS`,
+  passesOthers: true,
 };
 
 const srv: Scheme = {
@@ -29,45 +34,68 @@ const srv: Scheme = {
 
 export const mongodb: Backend = {
   schemes: [plain, srv],
-  async load(url, { prefix }) {
-    if (prefix !== undefined) {
-      throw new UsageError(
-        '--prefix is not for MongoDB; to keep locks apart, name another collection with ?collection=',
-      );
-    }
-    const module = await import('../../stores/mongodb/index.js');
-    const library = await loadClient('mongodb', () => import('mongodb'));
-    return () => openMongodb(module, library, url);
+  async load(url, { prefix, ttl, timeout, createTable = true }) {
+    refusePrefix(prefix, 'MongoDB', 'collection, with ?collection=');
+    const { MongoStore, indexes } = await import('../../stores/mongodb/index.js');
+    const library = await loadClient('mongodb');
+    // The driver does not export its version. This class was added in version 6.
+    if (!library.ClientEncryption) throw tooOld('mongodb', '6');
+    const { collection = 'dlock_locks', ...parameters } = url.parameters;
+    const createClient = () => {
+      try {
+        return new library.MongoClient(uriOf({ ...url, parameters }));
+      } catch (error) {
+        throw new UsageError(`the URL of MongoDB is invalid: ${reasonOf(error)}`);
+      }
+    };
+    const locksOf = (client: MongoClient) => client.db(url.path || 'test').collection(collection);
+    const storeOver = (client: MongoClient) => new MongoStore(locksOf(client), { ttl, timeout });
+    const prepare = async (client: MongoClient) => {
+      await client.connect();
+      if (createTable) await locksOf(client).createIndexes(indexes()).catch(unlessHarmless);
+    };
+    return {
+      template: storeOver(createClient()),
+      async connect() {
+        // A client whose first connection has failed does not try again.
+        const client = createClient();
+        try {
+          await within(connectTimeout, 'not connected', prepare(client));
+          return { store: storeOver(client), close: () => client.close() };
+        } catch (cause) {
+          client.close().catch(() => {});
+          throw new UnusableStore(reasonOf(cause), { cause });
+        }
+      },
+      transactionOf(session) {
+        // The driver accepts a session only from the client that started it.
+        const { client } = Object(session) as { client?: MongoClient };
+        if (!client) throw new TypeError('transactionOf needs the result of client.startSession()');
+        return storeOver(client).transactionOf(session);
+      },
+    };
   },
 };
 
-async function openMongodb(
-  { MongoStore, indexes }: typeof import('../../stores/mongodb/index.js'),
-  { MongoClient }: typeof import('mongodb'),
-  url: StoreUrl,
-): Promise<OpenStore> {
-  const { collection = 'dlock_locks', ...parameters } = url.parameters;
-  let client: import('mongodb').MongoClient | undefined;
-  try {
-    client = new MongoClient(uriOf(url, parameters), { serverSelectionTimeoutMS: connectTimeout });
-    const locks = client.db().collection(collection);
-    // Users of the command have no migrations. This is a no-op if the indexes exist.
-    await within(connectTimeout, 'not connected', locks.createIndexes(indexes()));
-    return new MongoStore(locks);
-  } catch (cause) {
-    client?.close().catch(() => {});
-    throw new UnusableStore(reasonOf(cause), { cause });
-  }
+/** The locks work without the index, which only deletes unused documents. A migration may have created it. */
+function unlessHarmless(error: unknown): void {
+  const harmless = ['Unauthorized', 'IndexOptionsConflict', 'IndexKeySpecsConflict'];
+  if (!harmless.includes(Object(error).codeName)) throw error;
 }
 
-/** The URL for the client, without the parameters that only dlock knows. */
-function uriOf(
-  { scheme, credentials: { username, password = '' }, hosts, path }: StoreUrl,
-  parameters: StoreUrl['parameters'],
-): string {
-  const user = username && `${[username, password].map(encodeURIComponent).join(':')}@`;
+/** The URL for the client. */
+function uriOf({ scheme, credentials, hosts, path, parameters, others }: StoreUrl): string {
+  const { username, password } = credentials;
+  const secret = password ? `:${encodeURIComponent(password)}` : '';
+  const user = username ? `${encodeURIComponent(username)}${secret}@` : '';
   // The ports come from the DNS records of the name.
   const address = scheme === 'mongodb+srv' ? hosts[0]?.host : hostsAndPorts(hosts);
   const query = new URLSearchParams(parameters as Record<string, string>);
-  return `${scheme}://${user ?? ''}${address}/${encodeURIComponent(path)}?${query}`;
+  for (const [name, value] of others) query.append(name, value);
+  const has = (name: RegExp) => [...query.keys()].some((key) => name.test(key));
+  // Without `tls`, the driver would ignore certificates, and connect in plain text.
+  if (has(/^tls.*File$/i) && !has(/^(tls|ssl)$/)) query.set('tls', 'true');
+  if (!has(/^serverSelectionTimeoutMS$/i))
+    query.set('serverSelectionTimeoutMS', `${connectTimeout}`);
+  return `${scheme}://${user}${address}/${encodeURIComponent(path)}?${query}`;
 }

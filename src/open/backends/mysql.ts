@@ -1,11 +1,12 @@
 /** MySQL and MariaDB, through mysql2. */
 import { isIP } from 'node:net';
-import type { SslOptions } from 'mysql2/promise';
-import type { Backend, OpenStore } from '../backend.js';
-import { loadClient, notConnected } from '../client.js';
+import type { PoolOptions, SslOptions } from 'mysql2/promise';
+import type { Backend } from '../backend.js';
+import { loadClient } from '../client.js';
 import { UsageError } from '../errors.js';
+import { refusePrefix } from '../options.js';
 import { tlsFiles } from '../tls.js';
-import type { Scheme, StoreUrl } from '../url.js';
+import { checkChoices, type Scheme, type StoreUrl } from '../url.js';
 import { listedUser } from '../user.js';
 import { connectionLimit, connectTimeoutOf, openDatabase } from './sql.js';
 
@@ -31,42 +32,70 @@ const scheme: Scheme = {
   },
 };
 
+const noSuchTable = 1146;
+const noTls = 'HANDSHAKE_NO_SSL_SUPPORT';
+
 export const mysql: Backend = {
   schemes: [scheme],
-  canShare: false,
-  async load(url, { prefix }) {
+  async load(url, { prefix, ttl, timeout, createTable: mayCreateTable = true }) {
     const { table, connect_timeout } = url.parameters;
     const readTlsOptions = tlsOptionsOf(url);
     const connectTimeout = connectTimeoutOf(connect_timeout);
-    if (prefix !== undefined) {
-      throw new UsageError(
-        '--prefix is not for MySQL; to keep locks apart, name another table with ?table=',
-      );
-    }
-    const module = await import('../../stores/mysql/index.js');
-    // Checks the options before there is a connection.
-    new module.MysqlStore(notConnected, { table });
-    const library = await loadClient('mysql2', () => import('mysql2/promise'));
-    return () => openMysql(module, library, url, readTlsOptions(), connectTimeout);
+    refusePrefix(prefix, 'MySQL', 'table, with ?table=');
+    const { MysqlStore, schema } = await import('../../stores/mysql/index.js');
+    const { createPool } = await loadClient('mysql2');
+    const config = { ...configOf(url), connectTimeout };
+    const create = (ssl?: SslOptions) => {
+      const pool = createPool({ ...config, ...(ssl && { ssl }) });
+      const store = new MysqlStore(pool, { table, ttl, timeout });
+      const seconds = Math.ceil(store.timeout / 1_000);
+      const limits = `SET innodb_lock_wait_timeout = ${seconds}, lock_wait_timeout = ${seconds}`;
+      // A proxy may refuse this. Abandoned statements then wait longer for a locked row.
+      pool.pool.on('connection', (connection) => connection.query(limits, () => {}));
+      return {
+        store,
+        createTable: schema(table),
+        isTableMissing: (error: unknown) => Object(error).errno === noSuchTable,
+        isTlsMismatch: (error: unknown) => Object(error).code === noTls,
+        run: (statement: string) => pool.query(statement),
+        close: () => pool.end(),
+      };
+    };
+    const settings = { timeout: connectTimeout, mayCreateTable };
+    return {
+      template: create().store,
+      connect: async () => openDatabase(readTlsOptions(), settings, create),
+    };
   },
 };
 
-/** The values of `--ssl-mode` of `mysql`. */
+function configOf({ address, path: database, credentials }: StoreUrl): PoolOptions {
+  const { username: user = listedUser()?.username, password } = credentials;
+  return {
+    ...('path' in address ? { socketPath: address.path } : address),
+    ...(user !== undefined && { user }),
+    ...(password !== undefined && { password }),
+    database,
+    connectionLimit,
+  };
+}
+
+/** The values of `--ssl-mode` of `mysql`, from the weakest to the strictest. */
 const modes = ['DISABLED', 'PREFERRED', 'REQUIRED', 'VERIFY_CA', 'VERIFY_IDENTITY'];
 
-/** @param parameters `ssl` is an option of mysql2, in JSON; `sslaccept` is an option of Prisma. */
+const choices = { 'ssl-mode': modes, sslaccept: ['strict', 'accept_invalid_certs'] };
+
+/** If parameters disagree, the strictest counts. `ssl` is from mysql2, `sslaccept` from Prisma. */
 function modeOf(parameters: StoreUrl['parameters']): string {
-  const { ssl, sslaccept } = parameters;
-  if (
-    sslaccept === 'strict' ||
-    (ssl?.startsWith('{') && !/"rejectUnauthorized":\s*false/.test(ssl))
-  ) {
-    return 'VERIFY_IDENTITY';
-  }
-  const defaultMode = parameters['ssl-ca'] !== undefined ? 'VERIFY_CA' : 'PREFERRED';
-  const mode = parameters['ssl-mode'] ?? (ssl || sslaccept ? 'REQUIRED' : defaultMode);
-  if (modes.includes(mode)) return mode;
-  throw new UsageError(`the ssl-mode of a mysql:// URL is one of ${modes.join(', ')}`);
+  checkChoices(parameters, choices, (name) => `the ${name} of a mysql:// URL`);
+  const { ssl, sslaccept, 'ssl-ca': authority } = parameters;
+  const trustsAll = /"rejectUnauthorized":\s*false/.test(ssl ?? '');
+  // For mysql2, options in JSON and the name of a profile both mean that it checks the certificate.
+  const isStrict = ssl && !trustsAll && !/^(true|\d|required?)$/i.test(ssl);
+  if (isStrict || sslaccept === 'strict') return 'VERIFY_IDENTITY';
+  const implied = sslaccept || trustsAll ? 'REQUIRED' : authority && 'VERIFY_CA';
+  const requested = [parameters['ssl-mode'] ?? implied, ssl && ssl !== '0' && 'REQUIRED'];
+  return modes.findLast((mode) => requested.includes(mode)) ?? 'PREFERRED';
 }
 
 /**
@@ -93,37 +122,4 @@ function tlsOptionsOf({ address, parameters }: StoreUrl): () => (SslOptions | un
     if (mode !== 'PREFERRED') return [ssl];
     return 'path' in address ? [undefined] : [ssl, undefined];
   };
-}
-
-const noSuchTable = 1146;
-const noTls = 'HANDSHAKE_NO_SSL_SUPPORT';
-
-function openMysql(
-  { MysqlStore, schema }: typeof import('../../stores/mysql/index.js'),
-  { createPool }: typeof import('mysql2/promise'),
-  { address, path: database, credentials, parameters }: StoreUrl,
-  tlsOptions: readonly (SslOptions | undefined)[],
-  connectTimeout: number,
-): Promise<OpenStore> {
-  const { table } = parameters;
-  const { username: user = listedUser()?.username, password } = credentials;
-  return openDatabase(tlsOptions, connectTimeout, (ssl) => {
-    const pool = createPool({
-      ...('path' in address ? { socketPath: address.path } : address),
-      ...(user !== undefined && { user }),
-      ...(password !== undefined && { password }),
-      ...(ssl && { ssl }),
-      database,
-      connectionLimit,
-      connectTimeout,
-    });
-    return {
-      store: new MysqlStore(pool, { table }),
-      createTable: schema(table),
-      isTableMissing: (error) => (error as { errno?: unknown }).errno === noSuchTable,
-      isTlsMismatch: (error) => (error as { code?: unknown }).code === noTls,
-      run: (statement) => pool.query(statement),
-      end: () => pool.end(),
-    };
-  });
 }

@@ -1,30 +1,40 @@
 /** PostgreSQL, through pg. */
-import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
-import type { Backend, KeyOptions, OpenStore } from '../backend.js';
-import { loadClient, notConnected } from '../client.js';
+
+import { isIPv6 } from 'node:net';
+import type { PoolConfig } from 'pg';
+import { reasonOf } from '../../base/errors.js';
+import type { Backend } from '../backend.js';
+import { loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
-import { tlsFiles } from '../tls.js';
 import type { Scheme, StoreUrl } from '../url.js';
 import { listedUser } from '../user.js';
 import { withChannelBinding } from './channel-binding.js';
+import { type Ssl, tlsOptionsOf, withVariables } from './postgres-settings.js';
 import { connectionLimit, connectTimeoutOf, openDatabase } from './sql.js';
-
-const files = ['sslrootcert', 'sslcert', 'sslkey'] as const;
 
 /** Knows the parameters of psql, and those that hosting providers and other clients add to a `DATABASE_URL`. */
 const scheme: Scheme = {
   names: ['postgres', 'postgresql'],
   form: 'postgres://[user[:password]@]host[:port][/database], or postgres:///database?host=/directory[&port=number] for a socket',
-  port: 5_432,
+  get host() {
+    const { PGHOST = '' } = process.env;
+    return isIPv6(PGHOST) ? `[${PGHOST}]` : PGHOST;
+  },
+  get port() {
+    const port = Number(process.env.PGPORT || 5_432);
+    if (port > 0) return port;
+    throw new UsageError('PGPORT must be the number of a port');
+  },
   path: /^[^/]*$/,
   socket: 'host',
-  honoured: `table schema host port sslmode ${files.join(' ')} ssl sslaccept channel_binding connect_timeout application_name options`,
+  honoured: `table schema host port sslmode sslrootcert sslcert sslkey ssl sslaccept sslnegotiation
+    ssl_min_protocol_version channel_binding connect_timeout application_name options`,
   skipped: `binary_parameters client_encoding connection_limit encoding fallback_application_name gssencmode
     keepalives keepalives_count keepalives_idle keepalives_interval load_balance_hosts pgbouncer pool pool_timeout
-    prepared_statements socket_timeout sslcompression sslnegotiation sslsni statement_cache_size supa
+    prepared_statements socket_timeout sslcompression sslsni statement_cache_size supa
     target_session_attrs tcp_user_timeout uselibpqcompat workaround`,
   refused: {
-    dbname: 'write the database behind the host, as in postgres://host/database',
+    dbname: 'write the database after the host, as in postgres://host/database',
     'gssencmode=require': 'it encrypts by TLS alone; name an sslmode',
     hostaddr: 'write the address in place of the host',
     password: 'write it before the host, as in postgres://user:password@host',
@@ -36,65 +46,6 @@ const scheme: Scheme = {
   },
 };
 
-export const postgres: Backend = {
-  schemes: [scheme],
-  async load(url, options) {
-    const { table, schema, connect_timeout } = url.parameters;
-    const readTlsOptions = tlsOptionsOf(url);
-    const connectTimeout = connectTimeoutOf(connect_timeout);
-    // `schema` is a parameter of Prisma, which keeps its tables there.
-    const isInSchema = schema !== undefined && !table?.includes('.');
-    const storeOptions = {
-      ...options,
-      table: isInSchema ? `${schema}.${table ?? 'dlock_locks'}` : table,
-    };
-    const module = await import('../../stores/postgres/index.js');
-    // Checks the options before there is a connection.
-    new module.PostgresStore(notConnected, storeOptions);
-    const { default: library } = await loadClient('pg', () => import('pg'));
-    return () => openPostgres(module, library, url, storeOptions, readTlsOptions(), connectTimeout);
-  },
-};
-
-type Ssl = ConnectionOptions | false;
-
-/** The values of `sslmode` in psql; `no-verify` is an addition of pg. */
-const modes = ['disable', 'allow', 'prefer', 'require', 'no-verify', 'verify-ca', 'verify-full'];
-
-function modeOf({ sslmode, ssl, sslaccept, sslrootcert }: StoreUrl['parameters']): string {
-  const mode = sslmode ?? (ssl === 'true' ? 'require' : 'prefer');
-  if (!modes.includes(mode)) {
-    throw new UsageError(`the sslmode of a postgres:// URL is one of ${modes.join(', ')}`);
-  }
-  const isStrict = sslaccept === 'strict' || sslrootcert === 'system';
-  return isStrict && mode !== 'disable' ? 'verify-full' : mode;
-}
-
-/**
- * Returns a function that reads the certificates, and returns the TLS options to try, in the order of psql. False
- * means without TLS, as always for a socket.
- *
- * @throws UsageError; the returned function throws an UnusableStore.
- */
-function tlsOptionsOf({ address, parameters }: StoreUrl): () => Ssl[] {
-  const mode = modeOf(parameters);
-  const { sslrootcert, ...others } = parameters;
-  const authority = sslrootcert === 'system' ? undefined : sslrootcert;
-  const read = tlsFiles({ ...others, sslrootcert: authority }, files);
-  if ('path' in address || mode === 'disable') return () => [false];
-  // In libpq, `require` with an authority is `verify-ca`.
-  const rejectUnauthorized =
-    /^verify/.test(mode) || (mode === 'require' && authority !== undefined);
-  // Before 8.23.1, pg checks the certificate of a server with an IP address as if its name were localhost.
-  const check: typeof checkServerIdentity = (_, certificate) =>
-    mode === 'verify-full' ? checkServerIdentity(address.host, certificate) : undefined;
-  return () => {
-    const ssl = { ...read(), rejectUnauthorized, checkServerIdentity: check };
-    if (mode === 'allow') return [false, ssl];
-    return mode === 'prefer' ? [ssl, false] : [ssl];
-  };
-}
-
 /** The key of the advisory lock under which processes create the table: an arbitrary number. */
 const createTableLock = 7_210_563_984_127;
 
@@ -102,45 +53,71 @@ const noSuchTable = '42P01';
 /** No line of `pg_hba.conf` allows this connection. Such a line can require TLS, or forbid it. */
 const notAllowed = '28000';
 
-function openPostgres(
-  { PostgresStore, schema }: typeof import('../../stores/postgres/index.js'),
-  { Pool, Client }: Pick<typeof import('pg'), 'Pool' | 'Client'>,
-  { address, hosts, path: database, credentials, parameters }: StoreUrl,
-  storeOptions: KeyOptions & { readonly table: string | undefined },
-  tlsOptions: readonly Ssl[],
-  connectTimeout: number,
-): Promise<OpenStore> {
-  const { port, application_name, options, channel_binding } = parameters;
-  const config = {
+export const postgres: Backend = {
+  schemes: [scheme],
+  async load(given, { prefix, ttl, timeout, createTable: mayCreateTable = true }) {
+    const url = withVariables(given);
+    const { connect_timeout, channel_binding, options } = url.parameters;
+    const readTlsOptions = tlsOptionsOf(url);
+    const settings = { timeout: connectTimeoutOf(connect_timeout), mayCreateTable };
+    const table = tableOf(url.parameters);
+    const { PostgresStore, schema } = await import('../../stores/postgres/index.js');
+    const { Pool, Client } = await loadClient('pg');
+    const config = {
+      ...configOf(url),
+      connectionTimeoutMillis: settings.timeout,
+      ...(channel_binding === 'require' && { Client: withChannelBinding(Client) }),
+    };
+    const create = (ssl: Ssl, limits?: PoolConfig) => {
+      const pool = new Pool({ ...config, ...limits, ssl });
+      // Pools of pg 7 lack this option. On current versions of Node.js, they never connect.
+      if (!pool.options.maxUses) throw tooOld('pg', '8.0.3');
+      // Errors of idle connections. The pool replaces such a connection by itself.
+      pool.on('error', () => {});
+      return {
+        store: new PostgresStore(pool, { prefix, ttl, timeout, table }),
+        createTable: schema(table),
+        isTableMissing: (error: unknown) => Object(error).code === noSuchTable,
+        isTlsMismatch: (error: unknown) =>
+          Object(error).code === notAllowed || /does not support SSL/.test(reasonOf(error)),
+        // Both statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail.
+        run: (statement: string) =>
+          pool.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${statement}`),
+        close: () => pool.end(),
+      };
+    };
+    const template = create(false).store;
+    const open = async (limits?: PoolConfig) =>
+      openDatabase(readTlsOptions(), settings, (ssl) => create(ssl, limits));
+    const limits = options?.includes('lock_timeout') ? {} : { lock_timeout: template.timeout };
+    const connect = () =>
+      open(limits).catch((error) => {
+        // Poolers such as PgBouncer refuse this setting.
+        if (reasonOf(error).includes('lock_timeout')) return open();
+        throw error;
+      });
+    return { template, connect };
+  },
+};
+
+/** `schema` is a parameter of Prisma, which keeps its tables there. */
+function tableOf({ table, schema }: StoreUrl['parameters']): string | undefined {
+  const isInSchema = schema !== undefined && !table?.includes('.');
+  return isInSchema ? `${schema}.${table ?? 'dlock_locks'}` : table;
+}
+
+function configOf({ address, hosts, path, credentials, parameters }: StoreUrl): PoolConfig {
+  const { port, application_name, options } = parameters;
+  return {
     host: 'path' in address ? address.path : address.host,
     port: hosts[0]?.port ?? Number(port ?? scheme.port),
-    user: credentials.username ?? process.env.PGUSER ?? listedUser()?.username,
+    user: credentials.username || process.env.PGUSER || listedUser()?.username,
     password: credentials.password,
-    ...(database && { database }),
+    ...(path && { database: path }),
     application_name,
     options,
     max: connectionLimit,
-    connectionTimeoutMillis: connectTimeout,
-    ...(channel_binding === 'require' && { Client: withChannelBinding(Client) }),
+    // Otherwise a closed pool keeps the process alive for as long as the server is silent.
+    allowExitOnIdle: true,
   };
-  return openDatabase(tlsOptions, connectTimeout, (ssl) => {
-    const pool = new Pool({ ...config, ssl });
-    // Errors of idle connections. The pool replaces such a connection by itself.
-    pool.on('error', () => {});
-    return {
-      store: new PostgresStore(pool, storeOptions),
-      createTable: schema(storeOptions.table),
-      isTableMissing: (error) => codeOf(error) === noSuchTable,
-      isTlsMismatch: (error) =>
-        codeOf(error) === notAllowed || /does not support SSL/.test((error as Error).message),
-      // Both statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail.
-      run: (statement) =>
-        pool.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${statement}`),
-      end: () => pool.end(),
-    };
-  });
-}
-
-function codeOf(error: unknown): unknown {
-  return (error as { code?: unknown } | undefined)?.code;
 }

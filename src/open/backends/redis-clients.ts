@@ -4,6 +4,7 @@ import { reasonOf } from '../../base/errors.js';
 import { growingPauses } from '../../base/pauses.js';
 import { TimeLimit, within } from '../../base/time-limit.js';
 import type { RedisClient, RedisStore } from '../../stores/redis/index.js';
+import type { Connection } from '../backend.js';
 import { connectTimeout, UnusableStore } from '../client.js';
 import type { Host } from '../hosts.js';
 import type { TlsFiles } from '../tls.js';
@@ -19,6 +20,7 @@ interface RedisUrl extends StoreUrl {
 /** What clients for servers, clusters and sentinels have in common. */
 interface Client extends RedisClient {
   on(event: 'error', listener: (error: unknown) => void): unknown;
+  unref?(): void;
   destroy?(): unknown;
   disconnect?(): Promise<unknown>;
 }
@@ -31,7 +33,7 @@ export async function openRedis(
   redis: Redis,
   url: RedisUrl,
   storeOver: (client: RedisClient) => RedisStore,
-): Promise<RedisStore> {
+): Promise<Connection> {
   const clients = new Set<Client>();
   // Some clients retry forever, and only emit the reason as an event.
   let lastError: unknown;
@@ -92,9 +94,10 @@ function clientOf(redis: Redis, url: RedisUrl, nodes: readonly Host[]): Client {
     });
   }
   if (scheme !== 'redis+sentinel') return serverClient(redis, url);
-  if (!redis.createSentinel) throw new UnusableStore('sentinels need the package redis 5 or later');
   return redis.createSentinel({
     name: path,
+    // A repeated release would be taken for a lost lease.
+    maxCommandRediscovers: 0,
     sentinelRootNodes: [...nodes],
     nodeClientOptions: { ...credentials, socket, pingInterval },
     sentinelClientOptions: { socket, pingInterval },
@@ -171,19 +174,21 @@ class LostConnection extends Error {
  * Makes the client reconnect when a request gets no answer within the store's timeout. By itself, a client only
  * replaces a closed connection, not one that went silent, for example because a router dropped it.
  */
-function reconnectingAfterTimeouts(store: RedisStore, client: Client): RedisStore {
+function reconnectingAfterTimeouts(store: RedisStore, client: Client): Connection {
+  let isClosed = false;
   let isReconnecting = false;
   const reconnect = async () => {
     // While disconnected, the client is reconnecting already.
-    if (isReconnecting || store.connected === false) return;
+    if (isClosed || isReconnecting || store.connected === false) return;
     isReconnecting = true;
     for (const length of growingPauses(50, 500)) {
       await close(client);
+      if (isClosed) break;
       const isConnected = await client.connect().then(
         () => true,
         () => false,
       );
-      if (isConnected) break;
+      if (isConnected && !isClosed) break;
       await pause(length);
     }
     isReconnecting = false;
@@ -200,12 +205,21 @@ function reconnectingAfterTimeouts(store: RedisStore, client: Client): RedisStor
       return answer.finally(() => limit.end());
     };
   const { acquire, acquireShared, extend, release } = store;
-  return Object.assign(store, {
+  Object.assign(store, {
     acquire: withTimeout(acquire),
     acquireShared: withTimeout(acquireShared),
     extend: withTimeout(extend),
     release: withTimeout(release),
   });
+  return {
+    store,
+    close() {
+      isClosed = true;
+      // A client that is closed while it reconnects still completes that connection.
+      client.unref?.();
+      return close(client);
+    },
+  };
 }
 
 /** Closes the connection at once, if it is open. In node-redis 4, `destroy` is called `disconnect`. */

@@ -1,7 +1,7 @@
 /** Redis and Valkey: a server, a cluster, or a server that sentinels monitor. */
 import type { RedisClient } from '../../stores/redis/index.js';
 import type { Backend } from '../backend.js';
-import { loadClient, notConnected } from '../client.js';
+import { loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
 import { tlsFiles } from '../tls.js';
 import type { Scheme } from '../url.js';
@@ -17,7 +17,7 @@ const server: Scheme = {
   skipped: 'family protocol socket_timeout timeout',
   refused: {
     cacert: 'it is for TLS; begin the URL with rediss://',
-    db: 'write the database behind the host, as in redis://host/1',
+    db: 'write the database after the host, as in redis://host/1',
     ssl_cert_reqs: 'certificates are always checked; name their authority in cacert',
   },
 };
@@ -65,18 +65,20 @@ const schemes: readonly Scheme[] = [
 
 export const redis: Backend = {
   schemes,
-  async load(url, options) {
+  async load(url, { prefix, ttl, timeout }) {
     const { parameters } = url;
     if (/\D/.test(parameters.db ?? '')) {
       throw new UsageError('the db in the URL of a socket of Redis is a number');
     }
     const tls = tlsFiles(parameters, files);
     const { RedisStore } = await import('../../stores/redis/index.js');
-    const storeOver = (client: RedisClient) => new RedisStore(client, options);
-    // Checks the options before there is a connection.
-    const [evalSha, connect] = [notConnected, notConnected];
-    storeOver({ eval: notConnected, EVAL: notConnected, evalSha, connect } as RedisClient);
-    const library = await loadClient('redis', () => import('redis'));
-    return () => openRedis(library, { ...url, tls }, storeOver);
+    const storeOver = (client: RedisClient) => new RedisStore(client, { prefix, ttl, timeout });
+    const library = await loadClient('redis');
+    if (!library.createCluster) throw tooOld('redis', '4');
+    if (url.scheme === 'redis+sentinel' && !library.createSentinel) throw tooOld('redis', '5');
+    return {
+      template: storeOver(library.createClient()),
+      connect: () => openRedis(library, { ...url, tls }, storeOver),
+    };
   },
 };

@@ -1,7 +1,7 @@
 /** Opens a store on an SQL database: connects with or without TLS, and creates the table of the locks. */
 import { reasonOf } from '../../base/errors.js';
 import { within } from '../../base/time-limit.js';
-import type { OpenStore } from '../backend.js';
+import type { Connection } from '../backend.js';
 import { connectTimeout, UnusableStore } from '../client.js';
 import { UsageError } from '../errors.js';
 
@@ -16,12 +16,11 @@ export const connectionLimit = 2;
  */
 export function connectTimeoutOf(seconds = '0'): number {
   if (/^\d{1,6}$/.test(seconds)) return 1_000 * Number(seconds) || connectTimeout;
-  throw new UsageError('the connect_timeout in the URL of the store is a number of seconds');
+  throw new UsageError('the connect_timeout of the store must be a number of seconds');
 }
 
 /** A store on a pool that has not connected yet. */
-interface Database {
-  readonly store: OpenStore;
+interface Database extends Connection {
   /** The SQL statement that creates the table of the locks. */
   readonly createTable: string;
   isTableMissing(error: unknown): boolean;
@@ -29,27 +28,27 @@ interface Database {
   isTlsMismatch(error: unknown): boolean;
   /** Runs {@link createTable}. Several processes may do so at the same time. */
   run(statement: string): Promise<unknown>;
-  end(): Promise<unknown>;
+  close(): Promise<unknown>;
 }
 
 /**
  * @param tlsOptions the TLS options to try, one after the other, until the server accepts a connection.
- * @param timeout in milliseconds, for all attempts together.
+ * @param options `timeout` is in milliseconds, for all attempts together.
  * @throws UnusableStore.
  */
 export async function openDatabase<TlsOptions>(
   tlsOptions: readonly TlsOptions[],
-  timeout: number,
+  { timeout, mayCreateTable }: { timeout: number; mayCreateTable: boolean },
   create: (tls: TlsOptions) => Database,
-): Promise<OpenStore> {
+): Promise<Connection> {
   const opened: Database[] = [];
   const open = async () => {
     for (const [index, tls] of tlsOptions.entries()) {
       const database = create(tls);
       opened.push(database);
       try {
-        await ensureTable(database);
-        return database.store;
+        await ensureTable(database, mayCreateTable);
+        return database;
       } catch (error) {
         if (index === tlsOptions.length - 1 || !database.isTlsMismatch(error)) throw error;
       }
@@ -59,20 +58,20 @@ export async function openDatabase<TlsOptions>(
   try {
     return await within(timeout, 'not connected', open());
   } catch (cause) {
-    for (const database of opened) database.end().catch(() => {});
+    for (const database of opened) database.close().catch(() => {});
     if (cause instanceof UnusableStore) throw cause;
     throw new UnusableStore(reasonOf(cause), { cause });
   }
 }
 
-/** Creates the table if it does not exist, since users of the command have no migrations. */
-async function ensureTable(database: Database): Promise<void> {
+/** If the table stays missing, the errors of the store have the statement that creates it. */
+async function ensureTable(database: Database, mayCreate: boolean): Promise<void> {
   try {
     // Only asks whether the table exists: no lock has this token.
     await database.store.release('the table', 'nobody');
   } catch (error) {
     if (!database.isTableMissing(error)) throw error;
-    await createTable(database);
+    if (mayCreate) await createTable(database);
   }
 }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { UsageError } from '../../../src/open/errors.js';
-import { placesOf, secretsOf } from '../../../src/open/store-url.js';
+import { targetsOf } from '../../../src/open/store-url.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 
 const [user, secret] = ['us%40er', 'sec%2Fret'];
@@ -49,7 +49,7 @@ describe('a store is displayed with the defaults of its URL, and without credent
     if (name)
       test(url, () =>
         assert.deepEqual(
-          placesOf(url).map((place) => place.name),
+          targetsOf(url).map((target) => target.name),
           [name],
         ),
       );
@@ -58,7 +58,7 @@ describe('a store is displayed with the defaults of its URL, and without credent
   test('a list of stores is split at its commas, but a list of hosts is one store', () => {
     const list = 'postgres://one/app, etcd://two,three, valkey://four,mysql://five/app';
     assert.deepEqual(
-      placesOf(list).map(({ name }) => name),
+      targetsOf(list).map(({ name }) => name),
       [
         'postgres://one:5432/app',
         'etcd://two:2379,three:2379',
@@ -71,16 +71,16 @@ describe('a store is displayed with the defaults of its URL, and without credent
 
 describe('two URLs lead to the same server', () => {
   const share = (one: string, other: string) => {
-    const [first = [], second = []] = placesOf(`${one},${other}`).map((place) =>
-      place.identities(),
+    const [first = [], second = []] = targetsOf(`${one},${other}`).map((target) =>
+      target.identities(),
     );
     return first.some((identity) => second.includes(identity));
   };
-  const place = temporaryDirectory();
-  mkdirSync(join(place, 'store'));
-  symlinkSync(join(place, 'store'), join(place, 'link'));
-  const directory = pathToFileURL(join(place, 'store')).href;
-  const link = pathToFileURL(join(place, 'link')).href;
+  const folder = temporaryDirectory();
+  mkdirSync(join(folder, 'store'));
+  symlinkSync(join(folder, 'store'), join(folder, 'link'));
+  const directory = pathToFileURL(join(folder, 'store')).href;
+  const link = pathToFileURL(join(folder, 'link')).href;
 
   for (const [one, other] of [
     ['redis://host', 'redis://host:6379'],
@@ -135,7 +135,7 @@ describe('two URLs lead to the same server', () => {
       directory,
       `${directory}/below`,
     ];
-    const identities = placesOf(different.join()).flatMap((each) => each.identities());
+    const identities = targetsOf(different.join()).flatMap((each) => each.identities());
     assert.equal(new Set(identities).size, different.length + 2);
   });
 });
@@ -231,7 +231,7 @@ describe('invalid URLs are rejected without showing a password', () => {
   ] as const) {
     test(url, async () => {
       await assert.rejects(
-        async () => Promise.all(placesOf(url).map((place) => place.load({}))),
+        async () => Promise.all(targetsOf(url).map((target) => target.load({}))),
         (error) => {
           assert.ok(error instanceof UsageError, String(error));
           assert.match(error.message, message);
@@ -253,11 +253,11 @@ describe('invalid URLs are rejected without showing a password', () => {
       ['redis://host', { prefix: '\0' }],
       ['file:///directory', { prefix: 'app:' }],
     ] as const) {
-      const [place] = placesOf(url);
-      await assert.rejects(async () => place?.load(options), /table|prefix/, url);
+      const [target] = targetsOf(url);
+      await assert.rejects(async () => target?.load(options), /table|prefix/, url);
     }
     for (const url of ['postgres://host?table=app.locks', 'etcd://host', 'valkey://host']) {
-      await placesOf(url)[0]?.load({ prefix: 'app:' });
+      await targetsOf(url)[0]?.load({ prefix: 'app:' });
     }
   });
 });
@@ -278,22 +278,9 @@ describe('a DATABASE_URL of a hosting provider works', () => {
     ['redis://host/0?family=0', 'family'],
   ] as const) {
     test(url, async () => {
-      const [place] = placesOf(url);
-      assert.equal(place?.skipped.join(), skipped);
-      await place?.load({});
+      const [target] = targetsOf(url);
+      assert.equal(target?.skipped.join(), skipped);
+      await target?.load({});
     });
-  }
-});
-
-test('every password is hidden, both as written and decoded', () => {
-  for (const scheme of ['postgres', 'mysql', 'etcd', 'etcds', 'valkey', 'valkeys']) {
-    const secrets = secretsOf(`${scheme}://${credentials}host/app,redis://other`);
-    assert.ok(secrets.includes('sec%2Fret') && secrets.includes('sec/ret'), String(secrets));
-  }
-});
-
-test('a user name without a password is not hidden', () => {
-  for (const scheme of ['postgres', 'mysql', 'redis', 'redis+cluster']) {
-    assert.deepEqual(secretsOf(`${scheme}://import@host:1/app`), []);
   }
 });

@@ -1,0 +1,13 @@
+/** `memory:`, a new store in the memory of this process. */
+import { ready, type StoreTarget } from '../backend.js';
+
+export const memoryTarget: StoreTarget = {
+  name: 'memory:',
+  skipped: [],
+  identities: () => [],
+  // Ignores a prefix, so that tests can replace just the URL. No other store shares these locks.
+  async load({ ttl, timeout }) {
+    const { MemoryStore } = await import('../../stores/memory/index.js');
+    return ready({ store: new MemoryStore({ ttl, timeout }) });
+  },
+};

@@ -1,0 +1,52 @@
+/**
+ * Opens a store from its URL, with a client of its own.
+ *
+ * @module dlock-js/open
+ */
+import { checkOptions, requirements } from '../base/arguments.js';
+import type { LockStore, Query } from '../index.js';
+import { loadStore } from './load.js';
+import type { OpenStoreOptions } from './options.js';
+import { targetsOf } from './store-url.js';
+
+export type { OpenStoreOptions };
+
+/** A store that owns its client. `await using` closes it. */
+export interface OpenedStore extends LockStore, AsyncDisposable {
+  /**
+   * Waits for the store's background work, and then closes the client. Each step takes at most `timeout`, and neither
+   * rejects. It does not release leases: release them, and stop your jobs, first.
+   */
+  close(): Promise<void>;
+  /**
+   * For MongoDB: the argument for `recordIn`, given a session of the application's own client.
+   *
+   * @throws TypeError for other stores.
+   */
+  transactionOf(session: object): Query;
+}
+
+/**
+ * Opens the store that `url` names, such as `redis://host` or `postgres://host/app`. Several URLs with commas between
+ * them are a quorum. The store connects for its first request, so an application can start during an outage.
+ *
+ * ```ts
+ * await using store = await openStore(process.env.DLOCK_STORE);
+ * await locked(store, 'import', runImport);
+ * ```
+ *
+ * @throws TypeError or RangeError if the URL is undefined, empty or invalid, or an option is invalid; and an Error with
+ * the install command if the client is missing or too old.
+ */
+export async function openStore(
+  url: string | URL | undefined,
+  options: OpenStoreOptions = {},
+): Promise<OpenedStore> {
+  const must = requirements('openStore');
+  const text = typeof url === 'string' || url instanceof URL ? `${url}`.trim() : '';
+  must(TypeError, text !== '', 'The URL', 'name a store, such as redis://host or memory:', url);
+  checkOptions('openStore', options, ['prefix', 'ttl', 'timeout', 'createTable']);
+  const { createTable = true } = options;
+  must(TypeError, typeof createTable === 'boolean', 'createTable', 'be a boolean', createTable);
+  return loadStore(targetsOf(text), options);
+}

@@ -1,0 +1,42 @@
+/** Creates the store for a target, or a quorum for several. Imports only the modules that these need. */
+import { ready, type StoreTarget } from './backend.js';
+import { UsageError } from './errors.js';
+import { ManagedStore } from './managed-store.js';
+import type { OpenStoreOptions } from './options.js';
+import { redactError } from './redact.js';
+
+/** Does not connect. @throws TypeError, RangeError or UnusableStore. */
+export async function loadStore(
+  targets: readonly StoreTarget[],
+  options: OpenStoreOptions,
+): Promise<ManagedStore> {
+  checkDistinct(targets);
+  const members = await Promise.all(targets.map((target) => loadOne(target, options)));
+  const [only] = members;
+  if (only && members.length === 1) return only;
+  const { QuorumStore } = await import('../stores/quorum/index.js');
+  const store = new QuorumStore(members, { ttl: options.ttl, timeout: options.timeout });
+  const close = () => Promise.all(members.map((member) => member.close()));
+  return new ManagedStore(ready({ store, close }));
+}
+
+async function loadOne({ load, secrets }: StoreTarget, options: OpenStoreOptions) {
+  try {
+    return new ManagedStore(await load(options), secrets);
+  } catch (error) {
+    throw redactError(error, secrets);
+  }
+}
+
+function checkDistinct(targets: readonly StoreTarget[]): void {
+  const seen = new Set<string>();
+  for (const target of targets) {
+    const identities = target.identities();
+    if (identities.some((identity) => seen.has(identity))) {
+      throw new UsageError(
+        `the list of stores names one of them twice, which would have two votes: ${target.name}`,
+      );
+    }
+    for (const identity of identities) seen.add(identity);
+  }
+}

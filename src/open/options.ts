@@ -1,0 +1,16 @@
+/** The options of `openStore`. */
+import type { WithDurations } from '../base/duration.js';
+import type { KeyedStoreOptions } from '../stores/shared/options.js';
+import { UsageError } from './errors.js';
+
+/** Options of `openStore`. Only Redis, Memcached, PostgreSQL and etcd take a `prefix`. */
+export interface OpenStoreOptions extends WithDurations<KeyedStoreOptions> {
+  /** Whether to create a missing table in PostgreSQL and MySQL, and the index in MongoDB. Default: true. */
+  createTable?: boolean | undefined;
+}
+
+/** @param instead what keeps the locks of two applications apart in this store. */
+export function refusePrefix(prefix: string | undefined, store: string, instead: string): void {
+  if (prefix === undefined) return;
+  throw new UsageError(`${store} takes no prefix; to keep locks apart, use another ${instead}`);
+}
