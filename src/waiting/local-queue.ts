@@ -236,8 +236,18 @@ export class LocalQueue implements Successors, WaiterEvents {
   }
 
   #leavePlace(): void {
-    this.#place?.giveBack();
+    const place = this.#place;
     this.#place = undefined;
+    if (!place) return;
+    // A release in flight may still reserve the lock for this place, so the request to leave must not overtake it.
+    const { store } = this.#lock;
+    const release = store.ordered ? undefined : this.#release;
+    if (release)
+      void inBackground(
+        store,
+        release.then(() => place.giveBack()),
+      );
+    else place.giveBack();
   }
 
   /** Closes the queue if it is not used: soon if other processes want the lock, too, otherwise at once. */
