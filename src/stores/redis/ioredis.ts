@@ -62,7 +62,7 @@ export class IoredisStore extends RedisLocks {
     const { keyPrefix } = client.options;
     if (client.isCluster && keyPrefix) {
       throw new RangeError(
-        `The keyPrefix of a Cluster must be empty for IoredisStore, not ${JSON.stringify(keyPrefix)}`,
+        `The keyPrefix of a Cluster must be empty for IoredisStore, not ${JSON.stringify(keyPrefix)}: set the prefix of the store instead`,
       );
     }
     const cluster = client as unknown as Cluster;

@@ -28,7 +28,7 @@ const maxBatch = 100;
 export abstract class RedisLocks implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
-  readonly ordered = true;
+  readonly ordered: boolean;
   readonly #access: RedisAccess;
   readonly #prefix: string;
   readonly #subscriber: RedisSubscriber;
@@ -41,6 +41,7 @@ export abstract class RedisLocks implements LockStore {
     const { prefix, ttl, timeout } = readOptions(store, options, { prefix: textPrefixes });
     this.ttl = ttl;
     this.timeout = timeout;
+    this.ordered = !access.mayReorder;
     this.#prefix = prefix;
     this.#access = access;
     const batchSize = access.hasOneServer ? maxBatch : 1;

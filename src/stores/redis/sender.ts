@@ -62,11 +62,7 @@ export class ScriptSender {
       const isStillReplica = reason === 'READONLY' && hasReconnected;
       const isTextUnsent = reason === 'NOSCRIPT' && error === firstError;
       const isOver = !isTextUnsent && clock.monotonic() > end;
-      if (!reason || isStillReplica || isOver) {
-        // ioredis puts the command that it sent here, with the token, which is a secret.
-        Reflect.deleteProperty(Object(error), 'command');
-        throw error;
-      }
+      if (!reason || isStillReplica || isOver) throw forCaller(error);
       if (reason === 'READONLY') {
         await this.#reconnect();
         hasReconnected = true;
@@ -93,6 +89,17 @@ export class ScriptSender {
     }
     return this.#reconnection;
   }
+}
+
+/** Removes secrets from an error of the client, and adds a remedy if there is one. */
+function forCaller(error: unknown): unknown {
+  // ioredis puts the command that it sent here, with the token.
+  Reflect.deleteProperty(Object(error), 'command');
+  if (error instanceof Error && error.message.startsWith('CROSSSLOT')) {
+    error.message +=
+      '; in a cluster, use a client without a keyPrefix, and set the prefix of the store instead';
+  }
+  return error;
 }
 
 /**

@@ -1,15 +1,15 @@
 /**
  * Failovers after which a client is still connected to the old master. That server is now a replica and refuses writes,
- * so the store makes the client reconnect.
+ * so the store needs a new connection.
  */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { acquire, type LockStore, tryAcquire } from 'dlock-js';
+import { acquire, tryAcquire } from 'dlock-js';
 import { IoredisStore } from 'dlock-js/ioredis';
 import { RedisStore } from 'dlock-js/redis';
 import { Redis } from 'ioredis';
 import { createClient, createClientPool } from 'redis';
-import { eventually } from '../../../../src/testing/fixture.js';
+import { eventually, isFree, thief } from '../../../../src/testing/fixture.js';
 import { type Connect, clients, connected, type OpeningClient } from '../../../support/clients.js';
 import { startRedis } from '../../../support/servers.js';
 import { startEndpoint } from '../shared/vanishing.js';
@@ -27,7 +27,7 @@ async function command(port: number, name: string, ...words: string[]): Promise<
 
 /** Starts a master and a replica behind one address, which leads to the master. `failOver` exchanges their roles. */
 async function startPair() {
-  const [old, next] = [await startRedis(), await startRedis()];
+  const [old, next] = [await startRedis(['--repl-diskless-sync-delay', '0']), await startRedis()];
   const endpoint = await startEndpoint(old.port);
   const follow = (one: number, other: number) => command(one, 'REPLICAOF', '127.0.0.1', `${other}`);
   await follow(next.port, old.port);
@@ -80,74 +80,61 @@ const subscribeElsewhere = ['glide', 'a pool of node-redis 6'];
 
 describe('the old master becomes a replica', { concurrency: 4 }, () => {
   for (const [name, connect] of Object.entries(all)) {
-    test(`${name}: leases can be renewed, locks can be taken, and a waiting caller gets its lock`, async () => {
+    test(`${name}: all stores of the client move to the new master, with their leases and waiting callers`, async () => {
       await using pair = await startPair();
       await using client = await connect(pair.url);
       const [store, other] = [1, 2].map(() => client.createStore({ timeout: 30_000 }));
       assert.ok(store && other);
+      const subscribers = async (port: number, count: number) => {
+        if (subscribeElsewhere.includes(name)) return;
+        const ask = () => command(port, 'PUBSUB', 'NUMSUB', 'dlock:held');
+        await eventually(`${count} subscribe`, async () => `${await ask()}`.endsWith(`,${count}`));
+      };
       const lease = await acquire(store, 'held', { ttl: 120_000 });
       const waiting = acquire(other, 'held');
+      await subscribers(pair.oldPort, 1);
       await pair.failOver();
-      const taken = await Promise.all([store, other].map((each, i) => tryAcquire(each, `${i}`)));
+      const taken = await Promise.all(['a', 'b'].map((lock) => tryAcquire(store, lock)));
       for (const each of taken) assert.equal(await each?.release(), true);
+      await subscribers(pair.port, 1);
+      await subscribers(pair.oldPort, 0);
       await lease.extend();
-      if (!subscribeElsewhere.includes(name)) {
-        await eventually('the store subscribes at the new master', async () => {
-          const answer = await command(pair.port, 'PUBSUB', 'NUMSUB', 'dlock:held');
-          return (answer as [string, number])[1] === 1;
-        });
-      }
       assert.equal(await lease.release(), true);
       assert.equal(await (await waiting).release(), true);
     });
-  }
 
-  for (const [name, connect] of Object.entries(all)) {
-    if (subscribeElsewhere.includes(name)) continue;
-    test(`${name}: a store whose client another store has reconnected subscribes at the new master`, async () => {
+    if (name === 'glide') continue;
+    test(`${name}: no command of the application fails, and closing the client leaves no connection`, async () => {
       await using pair = await startPair();
-      await using client = await connect(pair.url);
-      const [store, other] = [1, 2].map(() => client.createStore({ timeout: 30_000 }));
-      assert.ok(store && other);
-      const subscribers = async (port: number) =>
-        ((await command(port, 'PUBSUB', 'NUMSUB', 'dlock:held')) as [string, number])[1];
-      const lease = await acquire(store, 'held', { ttl: 120_000 });
-      const waiting = acquire(other, 'held');
-      await eventually('the store subscribes', async () => (await subscribers(pair.oldPort)) === 1);
+      await using opened = await connect(pair.url);
+      const client = opened.client as Redis;
+      // A duplicate of the client would begin in database 0.
+      if (name.startsWith('node-redis')) await client.select(3);
+      const store = opened.createStore({ timeout: 30_000 });
+      await store.acquire('held', thief, 120_000);
       await pair.failOver();
-      await (await tryAcquire(store, 'another'))?.release();
-      await eventually('it moves', async () => (await subscribers(pair.port)) === 1);
-      assert.equal(await subscribers(pair.oldPort), 0);
-      assert.equal(await lease.release(), true);
-      assert.equal(await (await waiting).release(), true);
+      const reads: Promise<unknown>[] = [];
+      const reading = setInterval(() => reads.push(client.get('dlock:held').catch(String)));
+      assert.equal(await tryAcquire(store, 'held').finally(() => clearInterval(reading)), null);
+      assert.deepEqual(new Set(await Promise.all(reads)), new Set([thief]));
+      await opened.close();
+      const connections = () => command(pair.port, 'CLIENT', 'LIST', 'TYPE', 'normal');
+      await eventually('all are closed', async () => !/cmd=eval/.test(`${await connections()}`));
     });
   }
 
-  test('other commands of the same client are answered', async () => {
+  test('node-redis: if the server does not name the database, the client itself reconnects', async () => {
     await using pair = await startPair();
-    const nodeRedis = await createClient({ url: pair.url })
-      .on('error', () => {})
-      .connect();
-    after(() => nodeRedis.destroy());
-    const ioredis = new Redis(pair.url).on('error', () => {});
-    after(() => ioredis.disconnect());
-    await nodeRedis.set('key', 'value');
-    await ioredis.get('key');
+    await command(pair.oldPort, 'ACL', 'SETUSER', 'default', '-client');
+    await using opened = await connected(clients['node-redis 6'](pair.url));
     await pair.failOver();
-    const stores: [LockStore, { get(key: string): Promise<unknown> }][] = [
-      [new RedisStore(nodeRedis), nodeRedis],
-      [new IoredisStore(ioredis), ioredis],
-    ];
-    for (const [store, client] of stores) {
-      const attempt = tryAcquire(store, 'import');
-      const answers = await Promise.all(Array.from({ length: 100 }, () => client.get('key')));
-      assert.ok(answers.every((answer) => answer === 'value'));
-      await (await attempt)?.release();
-    }
+    assert.ok(await isFree(opened.createStore(), 'import'));
+    assert.equal(await opened.client.set('key', 'value'), 'OK');
   });
 
   test('a client that cannot reconnect keeps its connection, and the error says why', async () => {
     await using pair = await startPair();
+    await command(pair.oldPort, 'ACL', 'SETUSER', 'default', '-client');
     const { url } = pair;
     const silent = await createClient({ url }).connect();
     const strategy = { socket: { reconnectStrategy: false as const } };

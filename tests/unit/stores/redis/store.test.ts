@@ -1,8 +1,12 @@
 /** How the Redis stores use a client, without a server. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { mock, test } from 'node:test';
+import { inspect } from 'node:util';
 import { createClient } from 'redis';
+import { accessByFunction } from '../../../../src/stores/redis/command-function.js';
 import { RedisStore } from '../../../../src/stores/redis/index.js';
+import { tryScript } from '../../../../src/stores/redis/scripts.js';
+import { ScriptSender } from '../../../../src/stores/redis/sender.js';
 
 test('a client that throws synchronously fails only that operation', async () => {
   const refuse = () => {
@@ -74,19 +78,25 @@ test('a server that has become a replica is abandoned, whatever its version', as
     "ERR Error running script (call to f_1f): @user_script:2: -READONLY You can't write against a read only replica.",
     "An error was signalled by the server: - ReadOnly: You can't write against a read only replica",
   ]) {
-    const sent: string[][] = [];
-    const evaluate = async () => {
-      if (sent.length === 0) throw new Error(words);
-      return 7;
-    };
-    const sendCommand = async (command: string[]) => sent.push(command);
-    const client = createClient().on('error', () => {});
-    Object.defineProperty(client, 'isReady', { value: true });
-    const withCommandOptions = () => ({ eval: evaluate, evalSha: evaluate });
-    const store = new RedisStore(
-      Object.assign(client, { sendCommand, withCommandOptions }) as never,
+    let reconnections = 0;
+    const access = accessByFunction(async () =>
+      reconnections ? 7 : Promise.reject(new Error(words)),
     );
-    assert.equal((await store.acquire('a', 'token', 1_000)).granted, true, words);
-    assert.deepEqual(sent, [['QUIT']]);
+    const sender = new ScriptSender({ ...access, reconnect: async () => reconnections++ }, 60_000);
+    assert.equal(await sender.send(tryScript, [], []), 7, words);
+  }
+});
+
+test('a command function gets one lock in each request, and its errors lose their tokens', async () => {
+  const token = 'a'.repeat(32);
+  for (const quote of [', command was: ', ' in ']) {
+    const send = mock.fn(async (...words: unknown[]) => {
+      throw new Error(`OOM no memory${quote}${JSON.stringify(words)}`);
+    });
+    const store = new RedisStore(send);
+    const shown = ['a', 'b'].map((name) => store.extend(name, token, 1_000).catch(inspect));
+    for (const error of await Promise.all(shown))
+      assert.match(`${error}`, /^Error: OOM(?!.*a{32})/s);
+    assert.deepEqual([send.mock.callCount(), store.ordered], [2, false]);
   }
 });

@@ -1,0 +1,39 @@
+/** How the store sends scripts through a function of the user. */
+import { reasonOf } from '../../base/errors.js';
+import type { Evaluate, RedisAccess } from './access.js';
+
+/**
+ * Sends one command, such as `EVAL`, and resolves to its reply. It must reject with the server's message for an error,
+ * and must not repeat a command whose reply was lost.
+ */
+export type RedisCommand = (command: string, args: string[]) => Promise<unknown>;
+
+export function accessByFunction(send: RedisCommand): RedisAccess {
+  const by =
+    (command: string): Evaluate =>
+    async (script, keys, args) => {
+      try {
+        return await send(command, [script, `${keys.length}`, ...keys, ...args]);
+      } catch (error) {
+        throw withoutTokens(error);
+      }
+    };
+  return {
+    evaluate: by('EVAL'),
+    evaluateDigest: by('EVALSHA'),
+    openSubscriber() {
+      throw new TypeError('A command function cannot subscribe');
+    },
+    reconnect: async () => {},
+    isConnected: () => undefined,
+    hasOneServer: false,
+    mayReorder: true,
+  };
+}
+
+/** Upstash's client quotes the whole request. Such an error is replaced, since its stack has the tokens too. */
+function withoutTokens(error: unknown): unknown {
+  const reason = reasonOf(error);
+  const safe = reason.replace(/, command was: .*/s, '').replace(/\b[0-9a-f]{32}\b/g, '***');
+  return safe === reason ? error : new Error(safe);
+}

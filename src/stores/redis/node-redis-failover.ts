@@ -1,0 +1,155 @@
+/**
+ * Finds the new master when a client of node-redis is still connected to the old one.
+ *
+ * node-redis cannot reconnect without failing the commands in flight, which may be the application's. So the client
+ * stays where it is, and its stores use a duplicate until the client reconnects or is closed.
+ */
+import { EventEmitter } from 'node:events';
+import { within } from '../../base/time-limit.js';
+import { defaults } from '../shared/options.js';
+
+type RunScript = (
+  script: string,
+  options: { keys: string[]; arguments: string[] },
+) => Promise<unknown>;
+
+/** The part of a client of a single server that this needs. */
+interface Client extends EventEmitter {
+  readonly options?: {
+    readonly database?: number;
+    readonly socket?: { readonly reconnectStrategy?: unknown };
+  };
+  readonly isOpen: boolean;
+  readonly isReady: boolean;
+  readonly eval: RunScript;
+  readonly evalSha: RunScript;
+  sendCommand(words: string[]): Promise<unknown>;
+  duplicate(overrides: object): Client;
+  connect(): Promise<unknown>;
+  unref?(): void;
+  /** Waits for the replies in flight. Before node-redis 5, there is only `quit`. */
+  close?(): Promise<unknown>;
+  quit(): Promise<unknown>;
+}
+
+interface Pool extends EventEmitter, Pick<Client, 'options'> {
+  readonly totalClients: number;
+  /** Lends the next connection to `use` alone. */
+  execute(use: (client: Client) => Promise<unknown>): Promise<unknown>;
+}
+
+/** Emits `ready` when the stores of the client have a new connection. */
+class Failover extends EventEmitter {
+  readonly #client: Client | Pool;
+  #substitute: Client | undefined;
+  #reconnecting: Promise<unknown> | undefined;
+
+  constructor(client: Client | Pool) {
+    super();
+    this.#client = client;
+  }
+
+  /** The duplicate to use instead of the client, if there is one. */
+  get substitute(): Client | undefined {
+    return this.#substitute?.isReady ? this.#substitute : undefined;
+  }
+
+  reconnect(): Promise<unknown> {
+    const client = this.#client;
+    this.#reconnecting ??= (
+      'execute' in client ? reconnectPool(client) : this.#replace(client)
+    ).finally(() => {
+      this.#reconnecting = undefined;
+    });
+    return this.#reconnecting;
+  }
+
+  async #replace(client: Client): Promise<void> {
+    const database = await databaseOf(client);
+    if (database === undefined) {
+      // A duplicate might be in another database, where it would grant locks that are held.
+      checkCanReconnect(client);
+      return dropConnection(client);
+    }
+    const duplicate = await openDuplicate(client, database);
+    if (!client.isOpen) return close(duplicate);
+    this.#closeSubstitute();
+    this.#substitute = duplicate;
+    client.on('ready', this.#closeSubstitute).on('end', this.#closeSubstitute);
+    this.emit('ready');
+  }
+
+  readonly #closeSubstitute = (): void => {
+    if (!this.#substitute) return;
+    this.#client.off('ready', this.#closeSubstitute).off('end', this.#closeSubstitute);
+    void close(this.#substitute);
+    this.#substitute = undefined;
+  };
+}
+
+const failovers = new WeakMap<object, Failover>();
+
+/** All stores of a client share one duplicate. */
+export function failoverOf(client: object): Failover {
+  const failover = failovers.get(client) ?? new Failover(client as Client | Pool);
+  failovers.set(client, failover);
+  return failover;
+}
+
+/**
+ * Asks the server, since the options of a client do not show a later `select()`. Undefined before Redis 6.2, or if the
+ * user may not ask.
+ */
+async function databaseOf(client: Client): Promise<number | undefined> {
+  const info = await client.sendCommand(['CLIENT', 'INFO']).catch(() => '');
+  const match = / db=(\d+)/.exec(`${info}`);
+  return match ? Number(match[1]) : undefined;
+}
+
+/** The duplicate never reconnects: the next refused write opens another one. */
+async function openDuplicate(client: Client, database: number): Promise<Client> {
+  const { socket, database: configured = 0 } = client.options ?? {};
+  const duplicate = client.duplicate({
+    socket: { ...socket, reconnectStrategy: false },
+    clientSideCache: undefined,
+  });
+  duplicate.on('error', () => {}).unref?.();
+  const opened = duplicate.connect().then(async () => {
+    if (database !== configured) await duplicate.sendCommand(['SELECT', `${database}`]);
+  });
+  try {
+    await within(defaults.timeout, 'no connection to the new master', opened, 'idle');
+    return duplicate;
+  } catch (error) {
+    void Promise.allSettled([opened]).then(() => close(duplicate));
+    throw error;
+  }
+}
+
+async function close(client: Client): Promise<void> {
+  if (client.isOpen) await (client.close?.() ?? client.quit()).catch(() => {});
+}
+
+/** No command of the application is in flight on a connection that the pool has lent to the store. */
+async function reconnectPool(pool: Pool): Promise<void> {
+  checkCanReconnect(pool);
+  await Promise.allSettled(
+    Array.from({ length: pool.totalClients }, () => pool.execute(dropConnection)),
+  );
+}
+
+/**
+ * Has the server close the connection, so that the client reconnects; its own `quit()` would close it for good. The
+ * PING fails when the client notices. From then on, the client queues commands for the next connection.
+ */
+async function dropConnection(client: Client): Promise<void> {
+  await Promise.allSettled([client.sendCommand(['QUIT']), client.sendCommand(['PING'])]);
+}
+
+function checkCanReconnect(client: Client | Pool): void {
+  if (client.options?.socket?.reconnectStrategy === false || client.listenerCount('error') === 0) {
+    throw new Error(
+      "the client is connected to a replica, which refuses writes, and cannot reconnect: it needs a reconnectStrategy and a listener for 'error'",
+    );
+  }
+}

@@ -1,0 +1,145 @@
+/** How the store sends scripts and receives wake-ups through node-redis. */
+import type { Evaluate, RedisAccess } from './access.js';
+import { failoverOf } from './node-redis-failover.js';
+import { onReady } from './reconnections.js';
+import type { SubscriberConnection, SubscriberEvents } from './subscriber.js';
+
+/** The part of a node-redis client (4, 5 or 6) that the store needs. */
+export interface RedisClient {
+  /** The command EVAL; resolves to its reply. */
+  eval(script: string, options: { keys: string[]; arguments: string[] }): Promise<unknown>;
+  /** The command EVALSHA. */
+  evalSha(digest: string, options: { keys: string[]; arguments: string[] }): Promise<unknown>;
+  /** Never called. Together with `connect` it distinguishes clients of node-redis from all others. */
+  readonly EVAL: unknown;
+  /** Never called: the client belongs to the caller. */
+  connect(): Promise<unknown>;
+  /** Absent in pools: waiting processes then poll instead of being woken. */
+  duplicate?(overrides?: object): RedisSubscriberClient;
+  /** False while the client is not connected and queues its commands; absent in pools. */
+  readonly isReady?: boolean;
+  /** Returns the same client with other options for its commands; since node-redis 5. */
+  withCommandOptions?(options: { timeout: number }): Pick<RedisClient, 'eval' | 'evalSha'>;
+  /** Only clusters have it. */
+  getMasters?(): unknown;
+  /** Only clients of Sentinel have it. */
+  getSentinelNode?(): unknown;
+}
+
+/** What the store also needs from a cluster of node-redis 4. */
+interface Cluster4 extends RedisClient {
+  sendCommand(firstKey: string | undefined, isReadOnly: boolean, words: string[]): Promise<unknown>;
+}
+
+/** The part of a duplicate client that the store needs for its subscriptions. */
+interface RedisSubscriberClient {
+  connect(): Promise<unknown>;
+  on(event: 'error' | 'ready', listener: () => void): unknown;
+  subscribe(
+    channel: string,
+    listener: (message: string, channel: string) => void,
+  ): Promise<unknown>;
+  unsubscribe(channel: string): Promise<unknown>;
+  /** True from `connect()` until the client is closed, also while it is still connecting. */
+  readonly isOpen?: boolean;
+  readonly isReady?: boolean;
+  /** Closes the connection. Called `disconnect` before node-redis 5. */
+  destroy?(): unknown;
+  disconnect?(): Promise<unknown>;
+}
+
+export function accessToNodeRedis(client: RedisClient): RedisAccess {
+  const failover = failoverOf(client);
+  return {
+    ...evaluatorsOf(client),
+    openSubscriber: (events) => createSubscriber(client, events),
+    isConnected: () => (failover.substitute ?? client).isReady,
+    reconnect: async () => hasOneServer(client) && failover.reconnect(),
+    hasOneServer: hasOneServer(client),
+  };
+}
+
+function hasOneServer(client: RedisClient): boolean {
+  return !client.getMasters && !client.getSentinelNode;
+}
+
+type Evaluators = Pick<RedisAccess, 'evaluate' | 'evaluateDigest'>;
+
+/**
+ * node-redis limits how long a command may wait in the client before it is sent (`commandOptions.timeout`, 5 s since
+ * version 6). That costs an AbortSignal for each command.
+ *
+ * While connected, the client sends each command at once, and the store has a time limit of its own: so the client's
+ * limit is turned off. While disconnected, the limit stays on, or the client would send stale commands much later.
+ */
+function evaluatorsOf(client: RedisClient): Evaluators {
+  if (client.getMasters && !client.withCommandOptions)
+    return cluster4Evaluators(client as Cluster4);
+  const unlimited = client.withCommandOptions?.({ timeout: 0 }) ?? client;
+  const failover = failoverOf(client);
+  const sender = () => failover.substitute ?? (client.isReady ? unlimited : client);
+  return {
+    evaluate: (script, keys, args) => sender().eval(script, { keys, arguments: args }),
+    evaluateDigest: (digest, keys, args) => sender().evalSha(digest, { keys, arguments: args }),
+  };
+}
+
+/**
+ * A cluster of node-redis 4 does not read the key of an EVAL. It sends the command to a random node, follows a few
+ * redirections, and may give up before it finds the right node (issue 2811 of node-redis). `sendCommand` takes the key
+ * explicitly.
+ */
+function cluster4Evaluators(client: Cluster4): Evaluators {
+  const by =
+    (command: string): Evaluate =>
+    (script, keys, args) =>
+      client.sendCommand(keys[0], false, [command, script, `${keys.length}`, ...keys, ...args]);
+  return { evaluate: by('EVAL'), evaluateDigest: by('EVALSHA') };
+}
+
+function createSubscriber(client: RedisClient, events: SubscriberEvents): SubscriberConnection {
+  // A duplicate that shared the client's cache would clear it on closing.
+  const connection = client.duplicate?.({ clientSideCache: undefined });
+  if (!connection?.subscribe) throw new TypeError('This client cannot subscribe');
+  // An 'error' event without a listener would crash the process. The client reconnects by itself.
+  connection.on('error', () => {});
+  const stops = [client, failoverOf(client)].map((each) => onReady(each, events.clientReconnected));
+  const receive = (text: string, channel: string) => events.message(channel, text);
+  let connecting: Promise<unknown> | undefined;
+  return {
+    async connect() {
+      // As soon as the client is ready, another connection replaces this one. node-redis 6 answers the first request
+      // just before it is.
+      if (client.isReady === false && hasOneServer(client)) await new Promise(() => {});
+      connecting = connection.connect().finally(() => {
+        connecting = undefined;
+      });
+      await connecting;
+      connection.on('ready', events.reconnected);
+    },
+    subscribe: (channel) => connection.subscribe(channel, receive),
+    unsubscribe: (channel) => connection.unsubscribe(channel),
+    isReady: () => connection.isReady,
+    async close() {
+      for (const stop of stops) stop();
+      const isConnecting = connecting || (connection.isReady === false && !client.getMasters);
+      if (connection.isOpen && isConnecting) await connectionAttempt(connection, connecting);
+      await (connection.destroy ? connection.destroy() : connection.disconnect?.());
+    },
+  };
+}
+
+/**
+ * Resolves once the current attempt to connect has succeeded or failed. If a client of node-redis is closed during an
+ * attempt, it connects nevertheless and leaks the connection.
+ */
+function connectionAttempt(
+  connection: RedisSubscriberClient,
+  connecting: Promise<unknown> | undefined,
+): Promise<void> {
+  return new Promise((resolve) => {
+    connection.on('ready', resolve);
+    connection.on('error', resolve);
+    connecting?.finally(resolve).catch(() => {});
+  });
+}
