@@ -1,6 +1,5 @@
 /** How the store sends statements and receives notifications over each supported client. */
 import { createHash } from 'node:crypto';
-import { clock } from '../../base/clock.js';
 import { reasonOf } from '../../base/errors.js';
 import { clientShown, type Library, libraryOf } from '../shared/clients.js';
 import { runExclusive } from '../shared/keyed-mutex.js';
@@ -20,6 +19,7 @@ import type {
 } from './clients.js';
 import { isReadOnly, sqlStateOf } from './errors.js';
 import { listenerOfPGlite, listenerOfPg, listenerOfPostgresJs } from './listen-adapters.js';
+import { throughPostgresJs } from './postgres-js.js';
 import type { OpenListener } from './session.js';
 
 export interface PostgresAccess extends Access<PostgresQuery> {
@@ -63,8 +63,8 @@ const pool = 'a pool of pg';
 
 const accesses = {
   pg(client: PgClient, timeout: number): PostgresAccess {
-    const insides = client as PgClient & Partial<PgInternals>;
-    const { Client, options, connectionParameters } = insides;
+    const internals = client as PgClient & Partial<PgInternals>;
+    const { Client, options, connectionParameters } = internals;
     const createListener = () =>
       Client
         ? new Client(options)
@@ -74,10 +74,10 @@ const accesses = {
     const oneAtATime: PostgresQuery = (...statement) =>
       runExclusive(client, () => query(...statement));
     return {
-      ...(Client ? throughPool(query, insides) : unpooledExecutor(oneAtATime, isReadOnly, pool)),
+      ...(Client ? throughPool(query, internals) : unpooledExecutor(oneAtATime, isReadOnly, pool)),
       openListener: listenerOfPg(createListener),
       usesOneDatabase: true,
-      isConnected: () => insides._connected,
+      isConnected: () => internals._connected,
     };
   },
   postgres(sql: PostgresJsClient): PostgresAccess {
@@ -100,7 +100,7 @@ const accesses = {
 /** Properties that the types of pg leave out. */
 interface PgInternals {
   /** Of a pool: the options for its clients, and the class of these. */
-  readonly options: unknown;
+  readonly options: { readonly maxUses?: number };
   readonly Client: new (options: unknown) => PgListener;
   /** Of a pool: how many requests wait for a connection. */
   readonly waitingCount: number;
@@ -145,52 +145,11 @@ function throughPool(ask: PostgresQuery, pool: Partial<PgInternals>): Access<Pos
         throw isBusy ? new Error(allBusy, { cause: error }) : error;
       }
     },
-    obstacle: () => (pool.waitingCount ? allBusy : undefined),
-  };
-}
-
-/** Undocumented parts of postgres.js. */
-interface PostgresJsInsides {
-  /** Closes each connection once it is idle. postgres.js opens it again when it needs it, but only if it was open. */
-  close?(): Promise<unknown>;
-  /** `max`: the number of connections. */
-  readonly options?: { readonly max: number };
-}
-
-/** The shortest time between two replacements of all connections, in milliseconds. */
-const replacementPause = 1_000;
-
-function throughPostgresJs(sql: PostgresJsClient & PostgresJsInsides): Access<PostgresQuery> {
-  /** Its `state` is null while it waits for a connection. */
-  let lastQuery: { readonly state?: unknown } | undefined;
-  let replaceAt = -Infinity;
-  const replaceConnections = async () => {
-    if (clock.monotonic() < replaceAt) return;
-    replaceAt = clock.monotonic() + replacementPause;
-    // Opens all connections first: postgres.js 3.4 would never again use those that are closed.
-    const max = sql.options?.max ?? 0;
-    const opened = Promise.allSettled(
-      Array.from({ length: max }, () => sql.unsafe('SELECT 1', [])),
-    );
-    await new Promise<void>((resolve) => setImmediate(resolve));
-    await Promise.allSettled([opened, sql.close?.()]);
-  };
-  return {
-    async query(text, values) {
-      const sent = sql.unsafe(text, values);
-      lastQuery = sent as typeof lastQuery;
-      try {
-        return await sent;
-      } catch (error) {
-        // After a failover, postgres.js would otherwise keep its connections to the old primary.
-        if (isReadOnly(error)) void replaceConnections();
-        throw error;
-      }
+    obstacle() {
+      // Older pools lack this option. Since Node.js 14, they never finish connecting.
+      if (pool.options && !pool.options.maxUses) return 'PostgresStore needs pg 8.0.3 or later';
+      return pool.waitingCount ? allBusy : undefined;
     },
-    obstacle: () =>
-      lastQuery?.state === null
-        ? 'all connections of postgres.js are busy, or cannot be opened'
-        : 'if the server has vanished, the option `socket` of postgres.js alone can end its connections',
   };
 }
 

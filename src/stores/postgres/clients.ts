@@ -22,7 +22,7 @@ export interface PgClient {
   on(event: 'error', listener: (error: Error) => void): unknown;
 }
 
-/** The part of an `Sql` of postgres.js (3) that the store needs. */
+/** The part of an `Sql` of postgres.js (3 or 4) that the store needs. */
 export interface PostgresJsClient {
   /** Sends one statement; resolves to its rows. */
   unsafe(text: string, values: string[]): PromiseLike<readonly unknown[]>;

@@ -4,7 +4,7 @@ import type { ListenerConnection, ListenerEvents, OpenListener } from './session
 
 type Listen = NonNullable<PostgresJsClient['listen']>;
 
-/** Undocumented parts of postgres.js: its channels, and the connection that listens to them. */
+/** Undocumented parts of postgres.js 3: its channels, and the connection that listens to them. */
 interface ListeningSql {
   readonly listen: Listen & {
     readonly channels?: Record<string, { listeners: readonly PostgresJsListener[] }>;
@@ -59,6 +59,7 @@ export function listenerOfPostgresJs(
 ): ListenerConnection {
   const sql = client as ListeningSql;
   let requested: readonly string[] = [];
+  let requests: Promise<PostgresJsListening>[] = [];
   let stops: PostgresJsListening[] | undefined;
   /** postgres.js calls it after the first LISTEN, and after each reconnect. */
   const onListen = () => {
@@ -67,20 +68,22 @@ export function listenerOfPostgresJs(
   return {
     async listen(channels) {
       requested = channels;
-      stops = await Promise.all(
-        channels.map((channel) => sql.listen(channel, events.heard, onListen)),
-      );
+      requests = channels.map((channel) => sql.listen(channel, events.heard, onListen));
+      stops = await Promise.all(requests);
     },
     async close(isBroken) {
       const { listen } = sql;
+      // Version 4 hides its connection, so the store cannot replace it. A LISTEN may still be confirmed later.
+      if (!listen.channels)
+        return Promise.all(requests.map(async (each) => (await each).unlisten()));
       const stopped = stops?.map((stop) => stop.unlisten());
       stops = undefined;
       // After a reconnect, `unlisten` of postgres.js 3.4 no longer finds the listener.
       for (const channel of requested) {
-        const known = listen.channels?.[channel];
+        const known = listen.channels[channel];
         if (!known) continue;
         known.listeners = known.listeners.filter(({ fn }) => fn !== events.heard);
-        if (known.listeners.length === 0) delete listen.channels?.[channel];
+        if (known.listeners.length === 0) delete listen.channels[channel];
       }
       if (stopped && !isBroken) return Promise.all(stopped);
       // Make postgres.js open a new connection for all listeners. The present one may lead to the old primary after a
@@ -88,8 +91,8 @@ export function listenerOfPostgresJs(
       // for its channels would hang.
       const broken = listen.sql;
       listen.sql = undefined;
-      for (const [channel, { listeners }] of Object.entries(listen.channels ?? {})) {
-        delete listen.channels?.[channel];
+      for (const [channel, { listeners }] of Object.entries(listen.channels)) {
+        delete listen.channels[channel];
         for (const { fn, onlisten } of listeners) listen(channel, fn, onlisten).catch(() => {});
       }
       const replacement = sql.listen.sql;

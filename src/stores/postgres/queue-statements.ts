@@ -21,7 +21,7 @@ import {
   reservationTtl,
   stagger,
 } from '../shared/queue-policy.js';
-import { holderOf, interest, keyOf, milliseconds, now, setLockTimeout } from './statements.js';
+import { holderOf, keyOf, milliseconds, notifyUntil, now, setLockTimeout } from './statements.js';
 
 /** Locks the row, and reads its holders and places that have not expired. */
 const live = (table: string) => `
@@ -154,7 +154,7 @@ settled AS MATERIALIZED (
     CASE WHEN granted THEN minted ELSE fence END AS fence,
     coalesce(CAST(sharers -> mine ->> 1 AS bigint), CASE WHEN granted THEN minted ELSE fence END) AS own_fence,
     granted AND most > 1 AS calls, false AS moved,
-    CASE WHEN owned OR granted OR waits THEN awaited ELSE ${interest} END AS awaited,
+    CASE WHEN owned OR granted OR waits THEN awaited ELSE ${notifyUntil} END AS awaited,
     CASE WHEN granted AND most = 1 THEN mine WHEN granted OR holder = '>shared' THEN '' ELSE holder END AS alone,
     CASE WHEN granted THEN statement_timestamp() + life * interval '1 ms' ELSE ends END AS alone_ends,
     CASE WHEN granted AND most = 1 THEN '{}'

@@ -41,7 +41,7 @@ export const holderOf = (row: string) =>
 export const serverTime = `CAST(extract(epoch FROM statement_timestamp()) * 1000000 AS bigint)`;
 
 /** Until when a release is announced to all stores that watch the lock. */
-export const interest = `statement_timestamp() + interval '10 s'`;
+export const notifyUntil = `statement_timestamp() + interval '10 s'`;
 
 /**
  * Takes a free lock. For requests without a place in the queue.
@@ -64,7 +64,7 @@ ON CONFLICT (key) DO UPDATE SET
   ends = CASE WHEN ${isFree} THEN excluded.ends ELSE held.ends END,
   fence = CASE WHEN ${isFree} THEN greatest(held.fence + 1, excluded.fence) ELSE held.fence END,
   holders = CASE WHEN ${isFree} THEN NULL ELSE held.holders END,
-  awaited = CASE WHEN ${isFree} OR held.token = excluded.token THEN held.awaited ELSE ${interest} END
+  awaited = CASE WHEN ${isFree} OR held.token = excluded.token THEN held.awaited ELSE ${notifyUntil} END
 RETURNING token, CAST(fence AS text) AS fence,
   CAST(extract(epoch FROM ends - statement_timestamp()) * 1000 AS float8) AS life`;
 }
@@ -185,7 +185,7 @@ RETURNING true AS ours`;
 export function watch(table: string): string {
   return `
 INSERT INTO ${table} (key, name, awaited)
-SELECT ${keyOf('$1')}, CAST($2 AS text), ${interest} FROM ${setLockTimeout('$3')}
+SELECT ${keyOf('$1')}, CAST($2 AS text), ${notifyUntil} FROM ${setLockTimeout('$3')}
 ON CONFLICT (key) DO UPDATE SET awaited = excluded.awaited`;
 }
 

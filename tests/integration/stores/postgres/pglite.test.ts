@@ -58,6 +58,12 @@ describe('the client of a PostgresStore', () => {
     assert.equal(new PostgresStore(new Pool()).connected, undefined);
   });
 
+  test('names the version that it needs, if it is a pool of pg 7', () => {
+    const old = Object.assign(new Pool(), { options: { max: 10 } });
+    assert.match(`${new PostgresStore(old).obstacle}`, /needs pg 8/);
+    assert.equal(new PostgresStore(new Pool()).obstacle, undefined);
+  });
+
   test('may be a function with methods, such as that of Neon', async () => {
     const rows = [{ token: 't', fence: 42, life: 1_000 }];
     const sql = Object.assign(async () => rows, {
