@@ -46,16 +46,27 @@ export function clientShown(client: unknown): string {
 const marks: readonly (readonly [library: string, ...properties: string[]])[] = [
   // node-redis has each command in capitals, too.
   ['redis', 'EVAL', 'connect'],
+  ['redis 3 or older; RedisStore needs version 4 or later', 'EVAL', 'send_command'],
   [withoutPromises, 'EVAL'],
   ['@valkey/valkey-glide', 'customCommand', 'invokeScript'],
   ['ioredis', 'eval', 'status'],
+  [
+    '@upstash/redis; pass (command, args) => redis.exec([command, ...args]) to RedisStore',
+    'evalRo',
+    'createScript',
+  ],
+  ['Bun; pass (command, args) => redis.send(command, args) to RedisStore', 'send', 'hmget'],
+  ['Drizzle; pass its $client', 'select', '$with'],
+  ['Kysely; pass a function that calls its executeQuery()', 'selectFrom', 'executeQuery'],
+  ['TypeORM; pass a function that calls its query()', 'query', 'getRepository'],
+  ['Prisma; pass a function that calls its $queryRawUnsafe()', '$queryRawUnsafe'],
   ['mysql2 that calls back; pass what its .promise() gives', 'query', 'execute', 'promise'],
   ['a cluster of servers', 'query', 'execute', 'of'],
   ['mysql2/promise or mariadb', 'query', 'execute', 'end'],
   ['a cluster of servers', 'query', 'execute'],
   ['memcache-client', 'xsend', 'gets'],
   ['postgres', 'unsafe', 'notify'],
-  ['knex', 'raw', 'queryBuilder'],
+  ['Knex; pass a function that calls its raw()', 'raw', 'queryBuilder'],
   ['pglite', 'query', 'exec', 'waitReady'],
   // A pool, then a single client.
   ['pg', 'query', 'Client', 'connect'],
