@@ -1,7 +1,4 @@
 /** Imports the clients of the stores, which are optional packages. */
-import { Console } from 'node:console';
-import { Writable } from 'node:stream';
-import { isatty } from 'node:tty';
 
 /** The store cannot be used. No lock was requested. */
 export class UnusableStore extends Error {}
@@ -66,18 +63,5 @@ export async function loadClient(name: ClientName): Promise<unknown> {
     }
   } catch (error) {
     throw /MODULE_NOT_FOUND$/.test(Object(error).code) ? new MissingClient(name, error) : error;
-  }
-}
-
-/**
- * Discards what clients print. Some log warnings to the console, but stdout belongs to the command. Also keeps them
- * from opening `process.stdout` and `process.stderr`: Node.js would make a pipe non-blocking, for the command and
- * all others that write to it. At a terminal, stderr stays, since it tells the terminal's width.
- */
-export function muteClients(): void {
-  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
-  globalThis.console = new Console(nowhere);
-  for (const stream of isatty(2) ? ['stdout'] : ['stdout', 'stderr']) {
-    Reflect.defineProperty(process, stream, { value: nowhere, configurable: true });
   }
 }
