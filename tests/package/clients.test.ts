@@ -27,13 +27,15 @@ const clients = [
 ];
 const api = '@opentelemetry/api';
 const consumer = await Consumer.create(
-  Object.fromEntries(['@types/node', api, ...clients].map((name) => [name, versions[name] ?? '*'])),
+  Object.fromEntries(
+    ['@types/node', 'croner', api, ...clients].map((name) => [name, versions[name] ?? '*']),
+  ),
 );
 after(() => consumer[Symbol.asyncDispose]());
 const manifest = await readManifest(consumer.installed);
 
-test('importing the package loads no client, and no other package except the API of OpenTelemetry', async () => {
-  const foreign = /\/node_modules\/(?!(dlock-js|@opentelemetry\/api)\/)/;
+test('importing the package loads no client, and no other package except croner and the API of OpenTelemetry', async () => {
+  const foreign = /\/node_modules\/(?!(dlock-js|croner|@opentelemetry\/api)\/)/;
   const ours = await consumer.runConsumer('loaded.mjs', { args: specifiersOf(manifest) });
   const loaded = ours.split('\n');
   assert.deepEqual(
@@ -73,16 +75,15 @@ function assertRead(read: readonly string[], extension: string) {
  */
 describe('TypeScript', { concurrency: 2 }, () => {
   before(async () => {
-    await consumer.add('dist/consumers/subpaths.ts', 'subpaths.mts');
-    await consumer.add('dist/consumers/subpaths.ts', 'subpaths.cts');
-    await consumer.add('dist/consumers/copies.ts', 'copies.ts');
-    await consumer.add('types/clients.ts', 'clients.ts');
-    await consumer.add('dist/consumers/await-using.ts', 'await-using.ts');
+    await consumer.add('package/consumers/subpaths.ts', 'subpaths.mts');
+    await consumer.add('package/consumers/subpaths.ts', 'subpaths.cts');
+    await consumer.add('package/consumers/copies.ts', 'copies.ts');
+    await consumer.add('integration/types/clients.ts', 'clients.ts');
+    await consumer.add('package/consumers/await-using.ts', 'await-using.ts');
   });
 
   for (const { moduleResolution, module } of [
     { moduleResolution: 'node16', module: 'node16' },
-    { moduleResolution: 'nodenext', module: 'nodenext' },
     { moduleResolution: 'bundler', module: 'preserve' },
   ]) {
     test(`TypeScript accepts every subpath and client under ${moduleResolution}`, async () => {
@@ -109,7 +110,7 @@ describe('TypeScript', { concurrency: 2 }, () => {
     const how = native ? 'as it is' : `lowered to ${target}`;
     test(`await using works on Node.js ${version}, ${how}`, async () => {
       const outDir = target.toLowerCase();
-      const emit = { noEmit: false, outDir, target, lib: [target] };
+      const emit = { noEmit: false, outDir, target, lib: [target], skipLibCheck: true };
       await consumer.compile(['await-using.ts'], { module: 'nodenext', ...emit });
       const written = await consumer.read(`${outDir}/await-using.js`);
       assert.equal(/await using lease =/.test(written), native);

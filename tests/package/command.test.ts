@@ -10,9 +10,7 @@ after(() => consumer[Symbol.asyncDispose]());
 const start = join(consumer.installed, 'dist/cli/start.js');
 
 for (const version of ['14', '18', '20.3']) {
-  test(`70 on Node.js ${version}, with the version that dlock needs`, {
-    timeout: 120_000,
-  }, async () => {
+  test(`70 on Node.js ${version}, with the version that dlock needs`, async () => {
     const [node] = await nodeOf(version);
     const outcome = await execa(node, [start, '--version'], { reject: false });
     assert.equal(outcome.exitCode, 70);

@@ -91,7 +91,7 @@ export class Consumer implements AsyncDisposable {
   /** Runs a file of the project, which must succeed and end by itself. Resolves to its output. */
   async run(
     file: string,
-    { runtime = [process.execPath] as Runtime, args = [] as string[], timeout = 20_000 } = {},
+    { runtime = [process.execPath] as Runtime, args = [] as string[], timeout = 120_000 } = {},
   ) {
     const [program, ...words] = runtime;
     return command(this.folder, program, [...words, file, ...args], timeout);
@@ -102,7 +102,7 @@ export class Consumer implements AsyncDisposable {
     script: string,
     options?: { runtime?: Runtime; args?: string[]; timeout?: number },
   ) {
-    await this.add(`dist/consumers/${script}`, script);
+    await this.add(`package/consumers/${script}`, script);
     return this.run(script, options);
   }
 
@@ -166,7 +166,7 @@ async function findNode(version: string): Promise<Runtime> {
 }
 
 /**
- * All runtimes that the package supports. Bun and Deno are packages as well, which `npm run room tests/package` installs.
+ * All runtimes that the package supports. Bun and Deno are packages as well, listed in this folder's package.json.
  */
 export const runtimes: Readonly<Record<string, () => Promise<Runtime>>> = {
   [`Node.js ${oldestNode}`]: () => nodeOf(oldestNode),

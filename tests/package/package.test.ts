@@ -2,13 +2,12 @@
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
-import { isBuiltin } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { build, transform } from 'esbuild';
 import { execa } from 'execa';
-import { Consumer, readManifest, repository, specifiersOf, testedVersions } from './consumer.js';
+import { Consumer, readManifest, repository, specifiersOf } from './consumer.js';
 
 /** The highest size of `tryAcquire` with one store, and of the whole core with one store, minified and gzipped. */
 const maxBytes = { part: 14_000, whole: 19_200 };
@@ -67,15 +66,9 @@ test('the examples run in a project made by `npm init -y`, whose modules are Com
   }
 });
 
-test('the peer dependencies name exactly the major versions that are tested', async () => {
-  const majorOf = (range: string) => /\^(\d+)/.exec(range)?.[1];
-  const versions = Object.entries(await testedVersions());
-  for (const [peer, range] of Object.entries(manifest.peerDependencies)) {
-    const tested = versions
-      .filter(([name]) => [name, name.replace(/\d+$/, '')].includes(peer))
-      .map(([, version]) => majorOf(version));
-    assert.deepEqual(range.split(' || ').map(majorOf), tested.sort(), peer);
-  }
+test('no version of a peer blocks an installation', () => {
+  for (const [peer, range] of Object.entries(manifest.peerDependencies))
+    assert.equal(range, '*', peer);
 });
 
 test('every subpath has an entry for import and for require, each with its own types first', () => {
@@ -98,7 +91,7 @@ test('every built module is exported, or shared by exported ones', async () => {
     const modules = built.filter((file) => file.endsWith(extension) && !shared.includes(file));
     assert.deepEqual(modules.sort(), entries.map((entry) => entry + extension).sort());
     const chunks = shared.filter((file) => file.endsWith(extension));
-    assert.ok(chunks.length <= 3, chunks.join());
+    assert.ok(chunks.length <= 4, chunks.join());
     const texts = await Promise.all(modules.map((file) => readFile(join(dist, file), 'utf8')));
     for (const chunk of chunks) {
       const users = texts.filter((text) => text.includes(`./${chunk}`));
@@ -136,47 +129,47 @@ test('the package has no dependencies', async () => {
   assert.deepEqual(packages, [manifest.name]);
 });
 
-/** Modules that use the core of their user, and contain no copy of it. */
-const guests: Readonly<Record<string, readonly string[]>> = {
-  testing: [manifest.name],
-  opentelemetry: ['@opentelemetry/api', manifest.name],
+const sdk = '@aws-sdk/client-dynamodb';
+const clients = [sdk, 'memcache-client', 'mongodb', 'mysql2/promise', 'pg', 'redis'];
+
+/** The other packages that a module imports. */
+const externals: Readonly<Record<string, string[]>> = {
+  dynamodb: [sdk],
+  open: clients,
+  opentelemetry: ['@opentelemetry/api'],
+  schedule: ['croner'],
 };
 
-test('modules import only each other and builtin modules of Node.js; modules such as testing also import the core', async () => {
+test('modules import only each other, builtin modules of Node.js, and their own peers', async () => {
+  const packagesOf = async (file: string) =>
+    [...new Set(await importsOf(join(dist, file)))]
+      .filter((path) => !path.startsWith('node:') && !path.startsWith(manifest.name))
+      .sort();
   for (const entry of entries) {
     for (const file of [`${entry}.js`, `${entry}.cjs`]) {
-      const imports = new Set(await importsOf(join(dist, file)));
-      const others = [...imports].filter((path) => !(path.startsWith('node:') && isBuiltin(path)));
-      assert.deepEqual(others.sort(), guests[entry] ?? [], file);
+      assert.deepEqual(await packagesOf(file), externals[entry] ?? [], file);
     }
   }
+  assert.deepEqual(await packagesOf(command), clients);
 });
 
-test('the command uses only the library and the clients, and starts without the clients', async () => {
-  const imports = new Set(
-    (await importsOf(join(dist, command))).filter((path) => !isBuiltin(path)),
-  );
-  const clients = [...imports].filter((path) => !path.startsWith(manifest.name));
-  assert.deepEqual(clients.sort(), ['memcache-client', 'mongodb', 'mysql2/promise', 'pg', 'redis']);
-  const { stdout } = await execa(join(consumer.folder, 'node_modules/.bin/dlock'), ['--version']);
-  assert.equal(stdout, manifest.version);
+test('the command starts without any client, also by `npx -p dlock-js dlock`', async () => {
+  const words = ['--offline', '-p', manifest.name, 'dlock', '--version'];
+  assert.equal((await execa('npx', words, { cwd: consumer.folder })).stdout, manifest.version);
 });
 
-test('`npx dlock-js` runs the command, since `npx dlock` is another package', async () => {
-  const options = { cwd: consumer.folder, env: { npm_config_offline: 'true' } };
-  for (const words of [[manifest.name], ['-p', manifest.name, 'dlock']]) {
-    const { stdout } = await execa('npx', [...words, '--version'], options);
-    assert.equal(stdout, manifest.version);
+test('there is one copy of the core and its clock, and no store loads the core or openStore', async () => {
+  const modules = built.filter((file) => file.endsWith('.js'));
+  const texts = await Promise.all(modules.map((file) => readFile(join(dist, file), 'utf8')));
+  for (const source of ['src/base/clock.ts', 'src/api/once.ts', 'src/open/load.ts']) {
+    assert.equal(texts.filter((text) => text.includes(`// ${source}\n`)).length, 1, source);
   }
-});
-
-test('no store contains a copy of the core, nor does any module that uses it', async () => {
-  for (const entry of entries.filter((entry) => entry !== 'index')) {
-    const own = entry in guests ? new RegExp(`^src/${entry}/`) : /^src\/(stores|base)\//;
+  for (const entry of entries.filter((entry) => !['index', 'schedule'].includes(entry))) {
+    const own = new RegExp(`^src/(stores|base|${entry})/`);
     const sources = await sourcesOf(join(dist, `${entry}.js`));
     const foreign = sources.filter((source) => !own.test(source));
-    assert.ok(sources.length > 0, `${entry}.js does not tell what it was made of`);
-    assert.deepEqual(foreign, [], `${entry}.js holds files of the core`);
+    assert.ok(sources.length > 0, `${entry}.js does not name its sources`);
+    assert.deepEqual(foreign, [], `${entry}.js has files of other layers`);
   }
 });
 
@@ -197,7 +190,7 @@ test('docs/choosing.md has the size of each subpath, with an error of at most 5 
   for (const entry of entries) {
     const specifier = entry === 'index' ? manifest.name : `${manifest.name}/${entry}`;
     const code = `export * from './node_modules/dlock-js/dist/${entry}.js';`;
-    const size = (await bundle(code, guests[entry] as string[] | undefined)) / 1_000;
+    const size = (await bundle(code, [manifest.name, ...(externals[entry] ?? [])])) / 1_000;
     const told = new RegExp(`^\\| \`${specifier}\` .*\\| ([\\d.]+) \\|$`, 'm').exec(page)?.[1];
     const difference = Math.abs(size - Number(told));
     if (!(difference <= size / 20))

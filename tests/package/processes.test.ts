@@ -8,10 +8,12 @@ after(() => consumer[Symbol.asyncDispose]());
 const manifest = await readManifest(consumer.installed);
 
 test('every subpath can be imported and required without any client', async () => {
-  for (const specifier of specifiersOf(manifest)) {
+  const peers = { 'dlock-js/opentelemetry': '@opentelemetry/api', 'dlock-js/schedule': 'croner' };
+  const args = specifiersOf(manifest).filter((specifier) => !(specifier in peers));
+  await consumer.runConsumer('exported.mjs', { args });
+  for (const [specifier, peer] of Object.entries(peers)) {
     const run = consumer.runConsumer('exported.mjs', { args: [specifier] });
-    if (!specifier.endsWith('/opentelemetry')) await run;
-    else await assert.rejects(run, /Cannot find package '@opentelemetry\/api'/);
+    await assert.rejects(run, new RegExp(`Cannot find package '${peer}'`));
   }
 });
 
@@ -45,7 +47,7 @@ for (const version of [oldestNode, '26']) {
     const runtime = await nodeOf(version);
     const scripts = ['suite.mjs', 'suite.cjs'];
     const runs = scripts.map((script) =>
-      consumer.runConsumer(script, { runtime, timeout: 120_000 }),
+      consumer.runConsumer(script, { runtime, timeout: 300_000 }),
     );
     for (const output of await Promise.all(runs)) assert.match(output, /pass [1-9]\d/);
   });

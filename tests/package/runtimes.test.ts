@@ -8,7 +8,7 @@ import { sharedMemcached, sharedRedis, startRedis } from '../support/servers.js'
 import { Consumer, repository, runtimes, testedVersions } from './consumer.js';
 
 const versions = await testedVersions();
-const clients = ['ioredis', 'memcache-client', 'redis'];
+const clients = ['croner', 'ioredis', 'memcache-client', 'redis'];
 const consumer = await Consumer.create(
   Object.fromEntries(clients.map((name) => [name, versions[name] ?? '*'])),
 );
@@ -21,7 +21,7 @@ describe('every store', { concurrency: 3 }, () => {
   for (const [name, find] of Object.entries(runtimes)) {
     test(`works on ${name}`, async () => {
       const args = [redis, memcached, join(consumer.folder, 'locks')];
-      const options = { runtime: await find(), args, timeout: 120_000 };
+      const options = { runtime: await find(), args };
       const printed = await consumer.runConsumer('stores.mjs', options);
       assert.equal(printed, 'redis ioredis memcache file memory');
     });

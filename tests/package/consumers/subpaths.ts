@@ -40,6 +40,7 @@ import {
   type MysqlStoreOptions,
   schema as mysqlSchema,
 } from 'dlock-js/mysql';
+import { type OpenedStore, type OpenStoreOptions, openStore } from 'dlock-js/open';
 import { type InstrumentOptions, instrument } from 'dlock-js/opentelemetry';
 import {
   type PostgresQuery,
@@ -49,6 +50,7 @@ import {
 } from 'dlock-js/postgres';
 import { QuorumStore, type QuorumStoreOptions } from 'dlock-js/quorum';
 import { type RedisClient, RedisStore, type RedisStoreOptions } from 'dlock-js/redis';
+import { type Job, schedule } from 'dlock-js/schedule';
 import { type StoreFixture, type StoreUnderTest, testStore } from 'dlock-js/testing';
 import {
   type GlideClient,
@@ -228,4 +230,9 @@ export async function mistakesDoNotCompile(store: LockStore, lease: Lease | null
   await tryAcquire(store, 'import', { tll: 1_000 });
   // @ts-expect-error one cannot ask whether a lock is free
   store.isLocked('import');
+}
+
+export async function hourly(url: string | undefined, options: OpenStoreOptions): Promise<Job> {
+  const store: OpenedStore = await openStore(url, { ...options, ttl: '1m' });
+  return schedule(store, 'import', '0 * * * *', ({ signal }, { time }) => [time, signal]);
 }
