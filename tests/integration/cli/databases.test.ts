@@ -1,35 +1,20 @@
-/** The command on databases: the table that it creates, TLS, and the user. */
+/** The command on databases: the table that it creates and the user. */
 import assert from 'node:assert/strict';
 import { constants } from 'node:fs';
 import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { describe, test } from 'node:test';
-import { execa } from 'execa';
-import { Client, Pool } from 'pg';
+import { Client } from 'pg';
 import { eventually } from '../../../src/testing/fixture.js';
 import { assertLine, dlock, fresh, home, running } from '../../support/command.js';
 import { openDatabase } from '../../support/mysql.js';
-import { onMysql, onPostgres } from '../../support/places.js';
-import { startTlsEtcd } from '../../support/servers/etcd.js';
 import { sharedPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { selfSigned } from '../../support/servers/tls.js';
 import { sharedMysql } from '../../support/servers.js';
-import { compile } from '../../support/workers.js';
 
 const ran = ['job', '--', 'echo', 'ran'];
 
 describe('the table of a database', () => {
-  const openers = new URL('./workers/openers.ts', import.meta.url);
-
-  for (const [name, open] of Object.entries({ PostgreSQL: onPostgres, MySQL: onMysql })) {
-    test(`${name}: fifty processes create it at the same time`, async () => {
-      await using place = await open();
-      const { stderr } = await execa(process.execPath, [compile(openers), place.url, '50']);
-      assert.equal(stderr, '50 opened');
-    });
-  }
-
-  test('PostgreSQL: 69 without the right to create it, with the statement, and without the password', async () => {
+  test('PostgreSQL: 69 without the permission to create it, with the statement, and without the password', async () => {
     const admin = new Client(await sharedPostgres());
     await admin.connect();
     const role = `worker_${process.pid}`;
@@ -48,7 +33,7 @@ describe('the table of a database', () => {
     await admin.end();
   });
 
-  test('MySQL: 69 without the right to create it, with the statement, and without the password', async () => {
+  test('MySQL: 69 without the permission to create it, with the statement, and without the password', async () => {
     await using database = await openDatabase();
     const user = `worker_${process.pid}`;
     const { pathname } = new URL(database.url);
@@ -74,79 +59,11 @@ describe('the table of a database', () => {
   });
 });
 
-describe('TLS', { concurrency: 2 }, () => {
-  test('a server without TLS: dlock connects without it, or exits with 69 if the URL requires it', async () => {
-    const postgres = await sharedPostgres();
-    const mysql = `${await sharedMysql()}/mysql`;
-    for (const [store, exitCode, message] of [
-      [`${postgres}?sslmode=prefer`, 0, /^$/],
-      [`${postgres}?sslmode=allow`, 0, /^$/],
-      [`${postgres}?sslmode=require`, 69, /does not support SSL/],
-      [`${postgres}?sslmode=verify-full`, 69, /does not support SSL/],
-      [`${mysql}?ssl-mode=DISABLED`, 0, /^$/],
-      [`${mysql}?ssl-mode=REQUIRED`, 69, /does not support secure connection/],
-    ] as const) {
-      const outcome = await dlock(ran, { store });
-      assert.equal(outcome.exitCode, exitCode, `${store}: ${outcome.stderr}`);
-      assert.match(String(outcome.stderr), message, store);
-    }
-  });
-
-  test('PostgreSQL: sslmode means the same as in psql', async () => {
-    const identity = await selfSigned();
-    await using server = await startPostgres();
-    const url = server.url.replace('127.0.0.1', 'localhost');
-    const { certificate, key } = identity.files;
-    const admin = new Pool({ connectionString: url });
-    for (const [file, name] of [
-      [certificate, 'server.crt'],
-      [key, 'server.key'],
-    ] as const) {
-      const content = (await readFile(file)).toString('base64');
-      await admin.query(`COPY (SELECT '${content}') TO PROGRAM 'umask 077; base64 -d > ${name}'`);
-    }
-    await admin.query('ALTER SYSTEM SET ssl = on');
-    await admin.query('SELECT pg_reload_conf()');
-    await eventually('the server uses TLS', async () => {
-      const { rows } = await admin.query('SHOW ssl');
-      return rows[0].ssl === 'on';
-    });
-    const byAddress = url.replace('localhost', '127.0.0.1');
-    for (const [store, exitCode, message] of [
-      [`${url}?sslmode=disable`, 0, /^$/],
-      [url, 0, /^$/],
-      [`${url}?sslmode=require`, 0, /^$/],
-      [`${url}?sslmode=verify-ca`, 69, /self-signed certificate/],
-      [`${url}?sslmode=verify-full&sslrootcert=${certificate}`, 0, /^$/],
-      [`${byAddress}?sslmode=verify-ca&sslrootcert=${certificate}`, 0, /^$/],
-      [`${byAddress}?sslmode=verify-full&sslrootcert=${certificate}`, 69, /does not match/],
-      [`${url}?sslmode=verify-full&sslrootcert=/no/such/file`, 69, /ENOENT/],
-    ] as const) {
-      const outcome = await dlock(ran, { store });
-      assert.equal(outcome.exitCode, exitCode, `${store}: ${outcome.stderr}`);
-      assert.match(String(outcome.stderr), message, store);
-    }
-    const { rows } = await admin.query('SELECT count(*) FROM dlock_locks');
-    assert.equal(Number(rows[0].count), 1);
-    await admin.end();
-    identity.remove();
-  });
-
-  test('etcd: a private authority', async () => {
-    await using server = await startTlsEtcd();
-    const identity = fresh('authority');
-    await writeFile(identity, server.certificate);
-    const store = server.url.replace('https', 'etcds');
-    const outcome = await dlock(ran, { store: `${store}?cacert=${identity}` });
-    assert.deepEqual([outcome.exitCode, outcome.stdout], [0, 'ran\n'], String(outcome.stderr));
-    const distrusting = await dlock(ran, { store });
-    assert.equal(distrusting.exitCode, 69);
-    assertLine(distrusting, /self-signed certificate/);
-    const byAddress = `${store}?cacert=${identity}`.replace('localhost', '127.0.0.1');
-    const otherName = await dlock(ran, { store: byAddress });
-    assert.equal(otherName.exitCode, 69);
-    assertLine(otherName, /does not match certificate/);
-  });
+test('-v lists ignored parameters, and a read-only server gets advice', async () => {
+  const store = `${await sharedPostgres()}?pgbouncer=true&options=-c%20default_transaction_read_only%3Don`;
+  const { exitCode, stderr } = await dlock(['-v', ...ran], { store });
+  assert.equal(exitCode, 69);
+  assert.match(String(stderr), /\(ignored parameters: pgbouncer\)\n.*name its primary/);
 });
 
 test('69 at once if the database does not exist, also with --wait', async () => {
@@ -173,7 +90,9 @@ test('a URL without a user means the user who runs dlock, whatever USER says', a
   assertLine(named, /"of_psql"/);
 });
 
-test('reading a password from .pgpass does not make stderr non-blocking', async () => {
+test('reading a password from .pgpass does not make stderr non-blocking', {
+  skip: process.platform !== 'linux' && 'it reads /proc',
+}, async () => {
   const [rules, passwords] = [fresh('hba'), fresh('pgpass')];
   await writeFile(rules, 'host all postgres all trust\nhost all all all password\n');
   await writeFile(passwords, '*:*:*:worker:swordfish', { mode: 0o600 });

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createClient } from 'redis';
-import { secretsOf } from '../../../src/open/store-url.js';
+import { eventually } from '../../../src/testing/fixture.js';
 import { assertLine, dlock, fileStore, running } from '../../support/command.js';
 import { sharedPostgres } from '../../support/servers/postgres.js';
 import { sharedMemcached, startRedis } from '../../support/servers.js';
 
 const nobody = 'redis://127.0.0.1:1';
 
-describe('a list of stores', { concurrency: 3 }, () => {
+describe('a list of stores', () => {
   test('the lock is held in all stores, and then released in all', async () => {
     await using one = await startRedis();
     await using two = await startRedis();
@@ -20,7 +20,8 @@ describe('a list of stores', { concurrency: 3 }, () => {
     assertLine(held, /lock "job": another process holds it/);
     for (const { url } of [one, two]) {
       const client = await createClient({ url }).connect();
-      assert.equal(await client.exists('dlock:job'), 1);
+      // The command starts as soon as a majority has granted the lock.
+      await eventually('it has the key', async () => (await client.exists('dlock:job')) === 1);
       client.destroy();
     }
     started.kill('SIGTERM');
@@ -96,17 +97,12 @@ describe('a list of stores', { concurrency: 3 }, () => {
         assert.ok(!String(stderr).includes(secret), String(stderr));
       }
     }
-    const secrets = secretsOf('redis://:first@a:1,redis://user:sec%40ond@b');
-    for (const secret of ['first', 'sec%40ond', 'sec@ond']) assert.ok(secrets.includes(secret));
   });
 
-  test('64 for an invalid list', async () => {
+  test('64 for an invalid list, and for a store in memory', async () => {
     for (const [store, message] of [
       [`${nobody},${nobody}`, /names one of them twice/],
-      [`${nobody},redis://:password@127.0.0.1:1`, /names one of them twice/],
-      [`${nobody},http://host`, /must begin with redis:/],
-      [`${nobody},memcache://user:password@host`, /cannot log in to Memcached/],
-      [`${nobody},redis://`, /URL/],
+      [`${nobody},memory:`, /would not exclude other runs/],
     ] as const) {
       const outcome = await dlock(['job', '--', 'true'], { store });
       assert.equal(outcome.exitCode, 64, store);

@@ -1,6 +1,7 @@
 /** Connections to Redis that are accepted and then get no answer. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { openStore } from 'dlock-js/open';
 import { eventually } from '../../../src/testing/fixture.js';
 import { blockingScript, dlock, running } from '../../support/command.js';
 import { type Link, passOn, startProxy } from '../../support/proxy/proxy.js';
@@ -86,7 +87,7 @@ test('--wait outlasts a cluster that does not answer for a while', async () => {
   assert.deepEqual([outcome.exitCode, outcome.stdout], [0, 'ran\n'], said);
 });
 
-describe('retries leave no connections behind', { concurrency: 3 }, () => {
+describe('a failed attempt leaves no connections behind', { concurrency: 3 }, () => {
   const stores: Record<string, (ports: [number, number]) => string> = {
     'the only node of a cluster': ([port]) => `redis+cluster://127.0.0.1:${port}`,
     'the only sentinel': ([port]) => `redis+sentinel://127.0.0.1:${port}/main`,
@@ -96,17 +97,9 @@ describe('retries leave no connections behind', { concurrency: 3 }, () => {
     test(name, async () => {
       await using one = await startSilentServer();
       await using two = await startSilentServer();
-      const store = urlOf([one.port, two.port]);
-      const started = dlock(['--wait', '18s', 'job', '--', 'true'], { store });
-      let most = 0;
-      const timer = setInterval(() => {
-        most = Math.max(most, one.clients, two.clients);
-      }, 50);
-      const outcome = await started;
-      clearInterval(timer);
-      assert.equal(outcome.exitCode, 69, String(outcome.stderr));
-      // On a busy machine, the connection of one attempt may close a little after the next attempt has begun.
-      assert.ok(most <= 2, `${most} connections at once`);
+      await using store = await openStore(urlOf([one.port, two.port]));
+      await assert.rejects(store.release('job', 'nobody'));
+      await eventually('all connections are closed', () => one.clients + two.clients === 0);
     });
   }
 });

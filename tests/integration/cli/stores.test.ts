@@ -40,7 +40,7 @@ async function assertExcludes(store: string): Promise<void> {
   assert.equal(free.exitCode, 0, String(free.stderr));
 }
 
-describe('hosts and sockets', { concurrency: 3 }, () => {
+describe('hosts and sockets', () => {
   const password = 'a%b/c@d';
   const secret = encodeURIComponent(password);
   let server: OwnServer;
@@ -57,15 +57,14 @@ describe('hosts and sockets', { concurrency: 3 }, () => {
   });
   after(() => server.stop());
 
-  test('an IPv6 host of Redis', { skip: noIpv6 }, () =>
-    assertExcludes(`redis://[::1]:${server.port}`),
-  );
-
   for (const version of ['redis4', 'redis5', 'redis']) {
     test(`an IPv6 host, a socket and a user, with the package ${version}`, async () => {
       const place = fresh(version);
       await mkdir(join(place, 'node_modules'), { recursive: true });
-      await symlink(join(root, 'node_modules', version), join(place, 'node_modules', 'redis'));
+      await symlink(
+        join(root, version === 'redis' ? '' : 'tests', 'node_modules', version),
+        join(place, 'node_modules', 'redis'),
+      );
       await writeFile(join(place, 'package.json'), '{"type":"module"}');
       await writeFile(join(place, 'cli.js'), await readFile(cli));
       const host = hasIpv6 ? '[::1]' : '127.0.0.1';
@@ -106,7 +105,7 @@ describe('hosts and sockets', { concurrency: 3 }, () => {
   });
 });
 
-describe('--prefix', { concurrency: 3 }, () => {
+describe('--prefix', () => {
   test('is the prefix of the keys in Redis', async () => {
     const store = await sharedRedis();
     const client = await createClient({ url: store }).connect();
@@ -143,11 +142,7 @@ describe('--prefix', { concurrency: 3 }, () => {
     const redis = `redis://127.0.0.1:${server.port}`;
     for (const [store, prefix] of [
       [fileStore(), 'app:'],
-      [undefined, 'app:'],
-      [`${redis},${fileStore()}`, 'app:'],
-      [memcache, 'two words'],
-      [`redis://127.0.0.1:1,${memcache}`, 'two words'],
-      [memcache, 'é'],
+      [`${redis},${memcache}`, 'two words'],
     ] as const) {
       const env = { DLOCK_STORE: store };
       const outcome = await dlock(['--prefix', prefix, 'job', '--', 'true'], { env });
@@ -157,24 +152,20 @@ describe('--prefix', { concurrency: 3 }, () => {
   });
 });
 
-describe('-v names the store, without its password', { concurrency: 3 }, () => {
-  const described = async (store: string | undefined, args: string[] = []) => {
+describe('-v names the store, without its password', () => {
+  const described = async (store: string, args: string[] = []) => {
     const env = { DLOCK_STORE: store };
     const outcome = await dlock(['-v', ...args, 'job', '--', 'true'], { env });
     return String(outcome.stderr).split('\n')[0];
   };
 
-  test('from DLOCK_STORE, from --store, and the default', async () => {
-    await using server = await startRedis(['--requirepass', 'secret word']);
+  test('from DLOCK_STORE and from --store, even if the password is a part of its name', async () => {
+    await using server = await startRedis(['--requirepass', 'redis']);
     const { port } = server;
-    const url = `redis://:secret%20word@127.0.0.1:${port}`;
+    const url = `redis://:redis@127.0.0.1:${port}`;
     const line = `dlock: lock "job": the store is redis://127.0.0.1:${port}`;
     assert.equal(await described(url), line);
     assert.equal(await described('', ['--store', url]), line);
-    assert.match(
-      String(await described(undefined)),
-      /no store is named; the lock is only for this machine, in \/\S+dlock/,
-    );
   });
 
   test('a quorum', async () => {

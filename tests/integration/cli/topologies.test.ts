@@ -20,7 +20,6 @@ const addresses = (servers: readonly { port: number }[]) =>
 
 const stores = {
   cluster: `redis+cluster://${addresses(cluster.nodes)}`,
-  'cluster, by one address': `redis+cluster://${addresses(cluster.nodes.slice(0, 1))}`,
   sentinel: `redis+sentinel://${addresses(group.sentinels)}/${group.name}`,
 };
 

@@ -1,10 +1,11 @@
-/** The URLs that the command accepts: how they are displayed, compared and rejected. */
+/** The URLs of stores: how they are displayed, compared and rejected. */
 import assert from 'node:assert/strict';
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { UsageError } from '../../../src/open/errors.js';
+import { openStore } from '../../../src/open/index.js';
 import { targetsOf } from '../../../src/open/store-url.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 
@@ -18,6 +19,10 @@ describe('a store is displayed with the defaults of its URL, and without credent
     [`redis+cluster://${credentials}127.0.0.1:1,[::1]:1`]: 'redis+cluster://127.0.0.1:1,[::1]:1',
     [`redis+sentinel://${credentials}127.0.0.1:1/main`]: 'redis+sentinel://127.0.0.1:1/main',
     'memcache://127.0.0.1:1': 'memcache://127.0.0.1:1',
+    'memcached://host': 'memcache://host:11211',
+    'memory:': 'memory:',
+    'mongodb://host/app?authsource=admin&appName=@a@&tlsCertificateKeyFilePassword=secret':
+      'mongodb://host:27017/app?authSource=admin',
     'file:///directory': 'file:///directory',
     [`valkey://${credentials}host/2`]: 'redis://host:6379/2',
     [`valkeys://${credentials}host?cacert=/ca.pem`]: 'rediss://host:6379?cacert=/ca.pem',
@@ -46,13 +51,12 @@ describe('a store is displayed with the defaults of its URL, and without credent
     [`postgres://${credentials}/app?host=/cloudsql/one`]: 'postgres:///app?host=/cloudsql/one',
     'redis+cluster://host/0': 'redis+cluster://host:6379/0',
   })) {
-    if (name)
-      test(url, () =>
-        assert.deepEqual(
-          targetsOf(url).map((target) => target.name),
-          [name],
-        ),
-      );
+    test(url, () =>
+      assert.deepEqual(
+        targetsOf(url).map((target) => target.name),
+        [name],
+      ),
+    );
   }
 
   test('a list of stores is split at its commas, but a list of hosts is one store', () => {
@@ -197,6 +201,17 @@ describe('invalid URLs are rejected without showing a password', () => {
     ['dynamodb://eu-central-1:8000/locks', /form dynamodb:/],
     ['dynamodb://key:secret@eu-central-1/locks', /no credentials.*AWS CLI/],
     ['mongodb+srv://host:27018/app', /form mongodb.srv:/],
+    ['mongodb://host/app?nonsense=secret', /nonsense is not supported/],
+    ['mongodb://user:12?secret=1@host/app', /form mongodb:/],
+    ['mongodb://host/app?tls=1', /tls must be either/],
+    ['postgres://host?ssl=secret', /ssl of a postgres:.*one of true/],
+    ['postgres://host?channel_binding=required', /channel_binding .*require$/],
+    ['postgres://host?sslaccept=Strict', /sslaccept .*one of strict/],
+    ['mysql://host/app?sslaccept=Strict', /sslaccept .*one of strict/],
+    ['postgres://host?unknown=1', /^[^\n]*parameter unknown [^\n]* options$/],
+    ['redis://host?tls=true', /parameter tls/],
+    ['redis://host,redis://:secret@HOST', /names one of them twice/],
+    ['redis://host,memcache://user:secret@host', /cannot log in to Memcached/],
     ['mysql://host', /form mysql:/],
     ['mysql:///app', /form mysql:/],
     ['mysql://host/app?sslmode=secret', /cannot honour sslmode .*ssl-mode$/],
@@ -217,7 +232,6 @@ describe('invalid URLs are rejected without showing a password', () => {
       'cassandra://user:secret@host',
       /must begin with redis:.*postgres:.*mysql:.*mongodb:.*etcd:.* file:.*begins with "cassandra:"$/,
     ],
-    [' redis://:secret@host', /must begin with redis:.*it has no scheme$/],
     // libpq accepts several hosts, but pg only one.
     ['postgres://one:5432,two:5432/app?target_session_attrs=read-write', /form postgres:/],
     ['postgres://host?target_session_attrs=read-only', /target_session_attrs .*has to be written/],
@@ -230,15 +244,12 @@ describe('invalid URLs are rejected without showing a password', () => {
     ['secret@host', /it has no scheme$/],
   ] as const) {
     test(url, async () => {
-      await assert.rejects(
-        async () => Promise.all(targetsOf(url).map((target) => target.load({}))),
-        (error) => {
-          assert.ok(error instanceof UsageError, String(error));
-          assert.match(error.message, message);
-          assert.doesNotMatch(error.message, /secret(?! of)/);
-          return true;
-        },
-      );
+      await assert.rejects(openStore(url), (error) => {
+        assert.ok(error instanceof UsageError, String(error));
+        assert.match(error.message, message);
+        assert.doesNotMatch(error.message, /secret(?! of)/);
+        return true;
+      });
     });
   }
 

@@ -1,0 +1,86 @@
+/** An opened store on MongoDB. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { locked, once } from 'dlock-js';
+import { openStore } from 'dlock-js/open';
+import { MongoClient } from 'mongodb';
+import { passOn, startProxy } from '../../support/proxy/proxy.js';
+import { withoutMongodb as skip, startMongodb } from '../../support/servers/mongodb.js';
+import { type Runnable, startProcess } from '../../support/servers/processes.js';
+import { selfSigned } from '../../support/servers/tls.js';
+import { attempt, ran } from './attempts.js';
+
+test('a replica set', { skip }, async (t) => {
+  await using server = await startMongodb();
+  await using client = new MongoClient(server.url);
+  let sent = '';
+  await using proxy = await startProxy(Number(server.members[0]?.port), (link) => {
+    link.client.on('data', (data) => {
+      sent += data;
+    });
+    passOn(link);
+  });
+  const url = `mongodb://127.0.0.1:${proxy.port}/dlock?directConnection=true`;
+  const hasIndex = () => client.db().collection('dlock_locks').indexExists('dlock_unused');
+
+  await t.test('the driver reads the parameters; createTable: false creates no index', async () => {
+    const tuned = `${url}&retrywrites=false&appName=@account@`;
+    assert.match(await attempt(tuned, { createTable: false }), ran);
+    assert.deepEqual([sent.includes('@account@'), sent.includes('txnNumber')], [true, false]);
+    assert.equal(await hasIndex(), false);
+  });
+
+  await t.test('a server that starts late is used, and gets the index', async () => {
+    proxy.refuse();
+    await using store = await openStore(url, { timeout: '10s' });
+    await assert.rejects(store.release('job', 'nobody'));
+    proxy.accept();
+    assert.ok((await locked(store, 'job', () => {})).ran);
+    assert.equal(await hasIndex(), true);
+  });
+
+  await t.test('a URL with a certificate never connects in plain text', async (t) => {
+    const { files, remove } = await selfSigned();
+    t.after(remove);
+    sent = '';
+    await attempt(
+      `${url}&tlsCAFile=${files.certificate}&serverSelectionTimeoutMS=500&appName=plain`,
+    );
+    assert.ok(!sent.includes('plain'));
+  });
+
+  await t.test("recordIn takes a session of the application's client", async () => {
+    await using store = await openStore(server.url);
+    await using session = client.startSession();
+    const crashing = once(store, 'import', 'today', async (_, { recordIn }) => {
+      await session.withTransaction(() => recordIn(store.transactionOf(session)));
+      throw new Error('after the commit');
+    });
+    await assert.rejects(crashing, /after the commit/);
+    assert.deepEqual(await once(store, 'import', 'today', () => {}), {
+      ran: false,
+      reason: 'done',
+    });
+  });
+});
+
+const withLogin: Runnable = {
+  program: process.env.DLOCK_TEST_MONGODB_PROGRAM ?? 'mongod',
+  arguments: (host, port, folder) =>
+    `--auth --bind_ip ${host} --port ${port} --dbpath ${folder} --nounixsocket`.split(' '),
+  isUp: async (port) =>
+    /requires authentication/.test(await attempt(`mongodb://127.0.0.1:${port}`)),
+};
+
+test('a user needs no permission to create indexes', { skip }, async () => {
+  await using server = await startProcess(withLogin, []);
+  const as = (user: string) => `mongodb://${user}:dummy@127.0.0.1:${server.port}/dlock`;
+  await using first = new MongoClient(`mongodb://127.0.0.1:${server.port}`);
+  await first.db('admin').command({ createUser: 'owner', pwd: 'dummy', roles: ['root'] });
+  await using owner = new MongoClient(`${as('owner')}?authSource=admin`);
+  const resource = { db: 'dlock', collection: 'dlock_locks' };
+  const privileges = [{ resource, actions: ['find', 'insert', 'update', 'changeStream'] }];
+  await owner.db().command({ createRole: 'locks', privileges, roles: [] });
+  await owner.db().command({ createUser: 'job', pwd: 'dummy', roles: ['locks'] });
+  assert.match(await attempt(as('job')), ran);
+});

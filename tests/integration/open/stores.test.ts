@@ -1,0 +1,153 @@
+/** Opened stores on real servers: outages, capabilities, tables and closing. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { inspect } from 'node:util';
+import { acquire, locked, once, StoreError, tryAcquire } from 'dlock-js';
+import { openStore } from 'dlock-js/open';
+import { execa } from 'execa';
+import { Pool } from 'pg';
+import type { ManagedStore } from '../../../src/open/managed-store.js';
+import { eventually } from '../../../src/testing/fixture.js';
+import { openDatabase } from '../../support/mysql.js';
+import { type Link, startProxy } from '../../support/proxy/proxy.js';
+import { startPgBouncer } from '../../support/servers/pgbouncer.js';
+import { startPostgres } from '../../support/servers/postgres.js';
+import { startEtcd, startMemcached, startRedis } from '../../support/servers.js';
+import { compile } from '../../support/workers.js';
+import { assertEach, attempt, ran } from './attempts.js';
+
+const [postgres, mysql] = await Promise.all([startPostgres(), openDatabase()]);
+const pool = new Pool({ connectionString: postgres.url });
+after(() => Promise.all([pool.end(), mysql[Symbol.asyncDispose]()]));
+const urls = {
+  Redis: (await startRedis()).url,
+  Memcached: `memcached://${(await startMemcached()).address}`,
+  PostgreSQL: postgres.url,
+  MySQL: mysql.url,
+  etcd: (await startEtcd()).url.replace('http', 'etcd'),
+};
+
+/** Adds 10 ms to each round trip. */
+function distant({ client, server, cut }: Link): void {
+  for (const socket of [client, server]) socket.once('close', cut);
+  client.on('data', (data) => setTimeout(() => server.write(data), 10));
+  server.pipe(client);
+}
+
+for (const [name, direct] of Object.entries(urls)) {
+  test(`${name}: opens during an outage, outlasts another, and has the capabilities of its class`, async () => {
+    const url = new URL(direct);
+    await using proxy = await startProxy(Number(url.port), distant);
+    url.port = `${proxy.port}`;
+    proxy.refuse();
+    await using store = await openStore(url);
+    await assert.rejects(tryAcquire(store, 'early'), StoreError);
+    const answers = () =>
+      store.release('job', 'nobody').then(
+        () => true,
+        () => false,
+      );
+    proxy.accept();
+    await eventually('it connects', answers);
+    proxy.cut();
+    await eventually('it reconnects', answers);
+
+    await using other = await openStore(direct);
+    const held = await acquire(other, 'job');
+    assert.equal(await tryAcquire(store, 'job'), null);
+    const waiter = locked(store, 'job', ({ fence }) => fence, { wait: Infinity });
+    await held.release();
+    const outcome = await waiter;
+    assert.ok(outcome.ran && (name === 'Memcached' || Number(outcome.value) > Number(held.fence)));
+
+    const { store: inner } = await (store as ManagedStore).connect();
+    for (const key of ['maxTtl', 'ordered', 'limits', 'connected'] as const) {
+      assert.equal(store[key], inner[key], key);
+    }
+    for (const key of ['acquireShared', 'watch', 'record'] as const) {
+      assert.equal(typeof store[key], typeof inner[key], key);
+    }
+  });
+}
+
+test('a process ends by itself after it has closed its stores', async () => {
+  const worker = compile(new URL('workers/closing.ts', import.meta.url));
+  const all = Object.values(urls);
+  await execa(process.execPath, [worker, ...all, all.join()], { timeout: 120_000 });
+});
+
+test('close releases the lock that an aborted attempt was granted', async () => {
+  await using proxy = await startProxy(Number(new URL(urls.Redis).port), distant);
+  const store = await openStore(`redis://127.0.0.1:${proxy.port}`);
+  await store.release('aborted', 'nobody');
+  const stop = new AbortController();
+  const send = store.acquire;
+  store.acquire = (...request) => send(...request).finally(() => stop.abort());
+  await assert.rejects(tryAcquire(store, 'aborted', { signal: stop.signal }));
+  await store.close();
+  await using other = await openStore(urls.Redis);
+  assert.ok((await locked(other, 'aborted', () => {})).ran);
+});
+
+test('a password that Redis quotes is in no error', async () => {
+  await using server = await startRedis(
+    '--rename-command HELLO A --rename-command AUTH B'.split(' '),
+  );
+  await using store = await openStore(server.url.replace('//', '//:swordfish@'));
+  const text = inspect([store, await tryAcquire(store, 'job').catch((error) => error)], false, 9);
+  assert.match(text, /unknown command/);
+  assert.doesNotMatch(text, /swordfish/);
+});
+
+for (const name of ['PostgreSQL', 'MySQL'] as const) {
+  test(`${name}: many stores create the table at once, but none with createTable: false`, async () => {
+    const url = `${urls[name]}?table=created&connect_timeout=60`;
+    assert.match(await attempt(url, { createTable: false }), /CREATE TABLE/);
+    const attempts = Array.from({ length: 20 }, () => attempt(url, { ttl: '5m', timeout: '1m' }));
+    for (const outcome of await Promise.all(attempts)) assert.match(outcome, /^(ran|held)$/);
+  });
+
+  test(`${name}: recordIn commits the period with the application's transaction`, async () => {
+    await using store = await openStore(urls[name]);
+    const client = await (name === 'MySQL' ? mysql.pool.getConnection() : pool.connect());
+    const query = (text: string, values?: unknown[]) =>
+      Reflect.apply(client.query, client, [text, values]);
+    const crashing = once(store, 'import', 'today', async (_, { recordIn }) => {
+      await query('BEGIN');
+      await recordIn(query);
+      await query('COMMIT');
+      throw new Error('after the commit');
+    });
+    await assert.rejects(
+      crashing.finally(() => client.release()),
+      /after the commit/,
+    );
+    assert.deepEqual(await once(store, 'import', 'today', () => {}), {
+      ran: false,
+      reason: 'done',
+    });
+  });
+}
+
+test('PostgreSQL: parameters and variables reach the server, and the URL takes precedence', async () => {
+  await pool.query('CREATE SCHEMA a; CREATE SCHEMA b; CREATE SCHEMA c');
+  const variables = { PGHOST: '127.0.0.1', PGPORT: `${postgres.port}`, PGUSER: 'postgres' };
+  await assertEach(`postgres://${new URL(postgres.url).pathname}`, [
+    ['schema=a&pgbouncer=true', ran, variables],
+    ['options=-c%20search_path%3Db', ran, { ...variables, PGOPTIONS: '-c search_path=a' }],
+    ['', ran, { ...variables, PGOPTIONS: '-c search_path=c' }],
+  ]);
+  await pool.query('SELECT FROM a.dlock_locks, b.dlock_locks, c.dlock_locks');
+  const settings = "current_setting('application_name') || ' ' || current_setting('lock_timeout')";
+  await pool.query(
+    `ALTER TABLE a.dlock_locks ADD settings text DEFAULT ${settings}; TRUNCATE a.dlock_locks`,
+  );
+  await attempt(`${postgres.url}?schema=a&application_name=cron`, { timeout: '7s' });
+  const { rows } = await pool.query('SELECT settings FROM a.dlock_locks');
+  assert.deepEqual(rows, [{ settings: 'cron 7s' }]);
+});
+
+test('PostgreSQL: works behind PgBouncer, which refuses lock_timeout', async () => {
+  await using bouncer = await startPgBouncer(postgres.port);
+  assert.match(await attempt(bouncer.url), ran);
+});

@@ -1,0 +1,13 @@
+/** Uses the stores of the given URLs, and closes them while they watch a lock. The process must then end by itself. */
+import assert from 'node:assert/strict';
+import { locked } from 'dlock-js';
+import { openStore } from 'dlock-js/open';
+
+const globals = () => [console, process.stdout, process.listeners('uncaughtException').length];
+const before = globals();
+for (const url of process.argv.slice(2)) {
+  await using store = await openStore(url);
+  assert.ok((await locked(store, url, () => {})).ran);
+  await store.watch?.('job', () => {});
+}
+assert.deepEqual(globals(), before);

@@ -1,0 +1,49 @@
+/** What `openStore` does without a server. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { inspect } from 'node:util';
+import { tryAcquire } from 'dlock-js';
+import { openStore } from 'dlock-js/open';
+import { redactError } from '../../../src/open/redact.js';
+import { targetsOf } from '../../../src/open/store-url.js';
+
+test('a missing URL is an error, not a local store', async () => {
+  for (const url of [undefined, '', ' \n', null as never]) {
+    await assert.rejects(openStore(url), /^TypeError: The URL of openStore must name a store/);
+  }
+});
+
+test('options are checked, and reach every kind of store', async () => {
+  await assert.rejects(openStore('memory:', { table: 'a' } as never), /Unknown option "table"/);
+  await assert.rejects(openStore('memory:', { createTable: 'no' as never }), /be a boolean/);
+  const urls = `memory: memory:,memory: file:///locks redis://host memcached://host postgres://host mysql://host/app
+    mongodb://host etcd://host,host`;
+  for (const url of urls.split(/\s+/)) {
+    await assert.rejects(openStore(url, { ttl: 0 }), RangeError);
+    await using store = await openStore(url, { ttl: '1m', timeout: 7_000 });
+    assert.deepEqual([store.ttl, store.timeout], [60_000, 7_000], url);
+  }
+});
+
+test('each memory: is a new store, and a closed store fails', async () => {
+  const [one, other] = [await openStore('memory:'), await openStore(new URL('memory:'))];
+  const leases = [await tryAcquire(one, 'job'), await tryAcquire(other, 'job')];
+  for (const lease of leases) assert.equal(await lease?.release(), true);
+  await Promise.all([one.close(), one.close()]);
+  await assert.rejects(tryAcquire(one, 'job'), /^StoreError: .*has been closed/);
+});
+
+test('a password is hidden in errors and their causes, unless hiding it would reveal it', () => {
+  const login = 'password authentication failed for user "app_1" of postgres://host:5432';
+  for (const [password, text, expected] of [
+    ['sec%2Fret', 'bad sec/ret, sec%2Fret', 'bad ***, ***'],
+    ['postgres', 'bad postgres://app:postgres@host', 'bad postgres://***@host'],
+    ...['postgres', 'password', 'app_1', '5432'].map((common) => [common, login, login]),
+  ]) {
+    const [target] = targetsOf(`postgres://app_1:${password}@host`);
+    const cause = new Error(text);
+    const error = redactError(new Error('failed', { cause }), target?.secrets);
+    assert.equal(cause.message, expected);
+    assert.ok(inspect(error).includes(`Error: ${expected}\n`));
+  }
+});
