@@ -1,7 +1,8 @@
 /** Runs the `dlock` command, built from its sources, in real processes and with real stores. */
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdtemp, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before } from 'node:test';
@@ -20,38 +21,39 @@ before(async () => {
   home = await mkdtemp(join(tmpdir(), 'dlock-cli-'));
   await writeFile(join(home, 'package.json'), '{"type":"module"}');
   await symlink(join(root, 'node_modules'), join(home, 'node_modules'));
-  // Under `run.js`, all test files share one build.
-  const shared = join(process.env.DLOCK_TESTS_BUILT ?? home, 'command');
-  cli = join(shared, 'cli.js');
-  if (existsSync(shared)) return;
-  const built = join(home, 'built');
-  await buildCommand(built);
-  await rename(built, shared).catch((error) => {
-    // Another test file has built it meanwhile.
-    if (!existsSync(shared)) throw error;
+  cli = join(home, 'command/cli.js');
+  await build({
+    ...common,
+    entryPoints: [join(root, 'src/cli/main.ts')],
+    outfile: cli,
+    packages: 'external',
   });
+  await symlink(await bundledClients(), join(home, 'command/node_modules'));
 });
 
 const common = { bundle: true, platform: 'node', format: 'esm', target: 'node20.11' } as const;
 
-/** Clients that load fast enough without bundling. */
-const databases = ['pg', 'mysql2', 'mongodb'];
-
-async function buildCommand(folder: string): Promise<void> {
-  const clients = ['redis', 'memcache-client'];
-  await build({
-    ...common,
-    entryPoints: [join(root, 'src/cli/main.ts')],
-    outfile: join(folder, 'cli.js'),
-    external: [...clients, ...databases],
+/** A directory with the clients that load slowly. All test files share it, until the dependencies change. */
+async function bundledClients(): Promise<string> {
+  const hash = createHash('sha256')
+    .update(await readFile(join(root, 'package-lock.json')))
+    .update(await readFile(fileURLToPath(import.meta.url)));
+  const cached = join(root, 'node_modules/.cache', `dlock-clients-${hash.digest('hex')}`);
+  if (existsSync(cached)) return cached;
+  const draft = `${cached}-${process.pid}`;
+  await mkdir(draft, { recursive: true });
+  await Promise.all(['redis', 'memcache-client'].map((client) => bundleClient(client, draft)));
+  await rename(draft, cached).catch((error) => {
+    // Another test file may have built it meanwhile.
+    if (!existsSync(cached)) throw error;
+    return rm(draft, { recursive: true });
   });
-  await writeFile(join(folder, 'package.json'), '{"type":"module"}');
-  await Promise.all(clients.map((client) => bundleClient(client, folder)));
+  return cached;
 }
 
 /** Bundles a client into one file. Loading its hundreds of files would take longer than a short command runs. */
-async function bundleClient(name: string, command: string): Promise<void> {
-  const folder = join(command, 'node_modules', name);
+async function bundleClient(name: string, modules: string): Promise<void> {
+  const folder = join(modules, name);
   const names = Object.keys(await import(name)).filter((each) => /^[a-z]\w*$/i.test(each));
   const exported = names.filter((each) => each !== 'default').join();
   await build({
@@ -73,10 +75,13 @@ let counter = 0;
 export const fresh = (what: string) => join(home, `${what}-${++counter}`);
 export const fileStore = () => pathToFileURL(fresh('store')).href;
 
+/** The `skip` option of tests that need /proc, or the tools of util-linux and GNU. */
+export const needsLinux = process.platform !== 'linux' && 'it needs Linux';
+
 /** A shell script that runs until the test calls `finish`. */
 export function blockingScript() {
   const file = fresh('finish');
-  const script = `while ! test -e ${file}; do sleep 0.05; done`;
+  const script = `while test -d ${home} && ! test -e ${file}; do sleep 0.1; done`;
   return { script, finish: () => writeFile(file, '') };
 }
 
@@ -89,7 +94,8 @@ export interface How {
 /** Starts dlock. An exit code other than 0 does not reject. */
 export function dlock(args: string[], { store = fileStore(), env = {}, stdio = 'pipe' }: How = {}) {
   return execa(process.execPath, [cli, ...args], {
-    env: { DLOCK_STORE: store, ...env },
+    // Node.js 20 reads extra certificates at every start, which triples its time.
+    env: { DLOCK_STORE: store, NODE_EXTRA_CA_CERTS: undefined, ...env },
     reject: false,
     stripFinalNewline: false,
     stdio,
@@ -102,6 +108,31 @@ export async function running(options: string[], script: string, how: How = {}) 
   const started = dlock([...options, '--', 'sh', '-c', `echo $$ > ${ready}; ${script}`], how);
   await eventually('the command runs', async () => (await lines(ready)).length > 0, 60_000);
   return { started, command: Number((await lines(ready))[0]) };
+}
+
+/** Returns a function that waits until dlock has written a text to stderr. Call it right after starting dlock. */
+export function listenTo(started: { stderr: NodeJS.ReadableStream | null }) {
+  let said = '';
+  started.stderr?.on('data', (data) => {
+    said += data;
+  });
+  return (text: string) => eventually(`dlock says "${text}"`, () => said.includes(text), 120_000);
+}
+
+/**
+ * A script with three processes that ignore SIGTERM: the command, a child without the environment, and a daemon.
+ * `survivors` is a command that prints those that still run.
+ */
+export function stubbornScript() {
+  const pids = fresh('pids');
+  const note = `echo $! >> ${pids}`;
+  const children = `env -i sleep 120 & ${note}; (setsid sleep 120 & ${note})`;
+  const states = `for pid in $(cat ${pids}); do grep -sv ') [ZX]' /proc/$pid/stat; done; true`;
+  return {
+    script: `trap "" TERM; exec >&- 2>&-; ${children}; echo $$ >> ${pids}; exec sleep 120`,
+    ready: () => eventually('all three run', async () => (await lines(pids)).length === 3, 60_000),
+    survivors: ['sh', '-c', states],
+  };
 }
 
 export async function lines(file: string): Promise<string[]> {
