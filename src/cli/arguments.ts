@@ -1,6 +1,7 @@
 /** Reads dlock's arguments, and the URL of the store from the environment. */
 import { parseArgs } from 'node:util';
-import ms, { type StringValue } from 'ms';
+import { durationWarning, parseDuration } from '../base/duration.js';
+import { periodWarning } from '../base/periods.js';
 import { shown } from '../base/shown.js';
 import { UsageError } from '../open/errors.js';
 
@@ -33,6 +34,8 @@ export interface Settings {
   /** The time between SIGTERM and SIGKILL. */
   readonly grace: number;
   readonly verbosity: Verbosity;
+  /** About arguments that are valid, but probably a mistake. */
+  readonly warnings: readonly string[];
 }
 
 const options = {
@@ -55,22 +58,28 @@ const options = {
   version: { type: 'boolean' },
 } as const;
 
+const durations = ['ttl', 'wait', 'min-hold', 'max-hold', 'retain', 'grace'] as const;
+
 /** @throws UsageError with one line that says what was received and what is expected. */
 export function readArguments(
   argv: string[],
   environment: NodeJS.ProcessEnv,
 ): Settings | 'help' | 'version' {
   const { own, rest } = split(argv);
-  const { values, positionals } = parse(own);
-  if (values.help) return 'help';
-  if (values.version) return 'version';
+  const { values, positionals } = parse(own, rest !== undefined);
+  const isQuestion = values.help || values.version;
+  // In `dlock backup pg_dump -h db`, the option is meant for the command. To exit with 0 would hide that nothing ran.
+  if (isQuestion && positionals.length === 0 && !rest?.length)
+    return values.help ? 'help' : 'version';
   const { name, command, commandArguments } = readCommand(own, positionals, rest);
   const { once, also = [] } = values;
   const minHold = readDuration('--min-hold', values['min-hold']);
   const longest = values['max-hold'];
   const maxHold = longest === undefined ? Infinity : readDuration('--max-hold', longest, 1);
   const limit = values.shared ? Infinity : readLimit(values.limit ?? '1');
+  const retain = values.retain === undefined ? undefined : readDuration('--retain', values.retain);
   throwFirst([
+    [isQuestion, '-h, --help and --version cannot be combined with a command'],
     [values.retain !== undefined && once === undefined, '--retain requires --once'],
     [once === '', 'the period of --once is empty; name one, as in --once 2026-11-24T05'],
     [values.limit !== undefined && values.shared, 'choose one of --limit and --shared'],
@@ -93,10 +102,14 @@ export function readArguments(
     maxHold,
     limit,
     period: once,
-    retain: readDuration('--retain', values.retain ?? '24h'),
+    retain: retain ?? 24 * 3_600_000,
     conflictExitCode: readExitCode(values['conflict-exit-code']),
     grace: readDuration('--grace', values.grace),
     verbosity: values.quiet ? 'quiet' : values.verbose ? 'verbose' : 'normal',
+    warnings: [
+      ...durations.map((option) => durationWarning(`--${option}`, values[option] ?? '')),
+      once && periodWarning(once, retain),
+    ].filter((warning) => warning !== undefined),
   };
 }
 
@@ -106,6 +119,7 @@ function throwFirst(rules: readonly [isBroken: boolean | undefined, message: str
   if (message !== undefined) throw new UsageError(message);
 }
 
+const missingDashes = 'put -- between the name of the lock and the command';
 /** For users of flock, whose `-n` means "do not wait". */
 const notFlock = ' (without --wait, dlock does not wait; it needs no -n for that as flock does)';
 /** Options of flock that dlock does not have, and what to write instead. */
@@ -123,13 +137,13 @@ function split(argv: string[]): { own: string[]; rest: string[] | undefined } {
   return { own: argv.slice(0, end), rest: argv.slice(end + 1) };
 }
 
-function parse(args: string[]) {
+function parse(args: string[], hasDashes: boolean) {
   try {
     return parseArgs({ args, options, allowPositionals: true });
   } catch (error) {
     const [firstSentence = ''] = (error as Error).message.split(/\.?\s*\n|\. /);
     const [, option = ''] = /'(-\w)'/.exec(firstSentence) ?? [];
-    const advice = flockOptions[option];
+    const advice = flockOptions[option] ?? (hasDashes ? undefined : missingDashes);
     throw new UsageError(advice ? `${firstSentence}; ${advice}` : firstSentence);
   }
 }
@@ -156,7 +170,7 @@ function readCommand(own: string[], positionals: string[], rest: string[] | unde
   }
   throwFirst([
     [name === '', 'the name of the lock is empty'],
-    [rest === undefined, 'put -- between the name of the lock and the command'],
+    [rest === undefined, missingDashes],
     [more.length > 0, `one name of a lock is expected before --, not ${more.length + 1} words`],
   ]);
   if (!command) throw new UsageError('the command to run is missing, after --');
@@ -184,9 +198,8 @@ function readStore(option: string | undefined, variable: string | undefined): st
 }
 
 function readDuration(option: string, text: string, least = 0): number {
-  const isWellFormed = /^[\d.]+\s*[a-z]+$|^0$/i.test(text) && text.length <= 100;
-  const duration = isWellFormed ? Math.round(ms(text as StringValue)) : Number.NaN;
-  if (duration >= least && Number.isSafeInteger(duration)) return duration;
+  const duration = parseDuration(text);
+  if (duration !== undefined && duration >= least) return duration;
   const forever = option === '--wait' ? ', or forever' : '';
   throw new UsageError(
     `${option} is a duration such as 500ms, 30s, 5m or 1h${forever}, not ${shown(text)}`,

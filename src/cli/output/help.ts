@@ -7,7 +7,7 @@ export const help = `Usage: dlock [options] <name> -- <command> [argument...]
 
 Runs the command, without a shell, while holding the lock <name>. If another
 process holds the lock, the command is not run. dlock holds the lock until the
-command has ended. If the lock is lost before, dlock stops the command.
+command has ended. If the lock is lost or dlock dies, the command is stopped.
 
 Options:
   --store URL      where the lock is kept:
@@ -48,19 +48,19 @@ Options:
                    default: 1
   --shared         share the lock with other --shared runs, and exclude runs
                    without this option
-  --once PERIOD    run only if no run has succeeded for the same PERIOD, which
-                   can be any text, such as 2026-11-24T05
+  --once PERIOD    run only if no run has succeeded for the same PERIOD: a label
+                   such as 2026-11-24T05, not an interval such as 1h
   --retain TIME    with --once: how long a period is remembered; default: 24h
   -E, --conflict-exit-code N
                    the exit code if another process holds the lock; default: 75
   --grace TIME     the time between SIGTERM and SIGKILL when dlock stops the
                    command, at most a third of the ttl; default: 5s
-  -q, --quiet      print errors only
+  -q, --quiet      print only errors and warnings
   -v, --verbose    name the store, and report each step
   -h, --help       show this text
   --version        show the version
 
-A TIME is a number with a unit: 500ms, 30s, 5m, 1h.
+A TIME is a number with a unit: 500ms, 30s, 5m, 1h, 7d. There are no months.
 
 Environment:
   DLOCK_STORE      the store, unless --store is given; dlock never prints a

@@ -1,0 +1,72 @@
+/** The arguments that the command refuses, and those that it warns about. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { readArguments, type Settings } from '../../../src/cli/arguments.js';
+
+const read = (...options: string[]) =>
+  readArguments([...options, 'job', '--', 'true'], {}) as Settings;
+
+test('invalid arguments are refused with their cause', () => {
+  const wrong: [string[], RegExp][] = [
+    [[], /name of the lock is missing/],
+    [['--', 'true'], /name of the lock is missing/],
+    [['--once', 'job', '--', 'true'], /name of the lock is missing; --once took "job"/],
+    [['', '--', 'true'], /name of the lock is empty/],
+    [['job'], /put -- between/],
+    [['job', 'true'], /put -- between/],
+    [['job', '--'], /command to run is missing/],
+    [['job', 'more', '--', 'true'], /one name of a lock is expected/],
+    [['--nonsense', 'job', '--', 'true'], /Unknown option '--nonsense'/],
+    [['--ttl', '30', 'job', '--', 'true'], /--ttl is a duration such as .*, not "30"/],
+    [['--ttl', '0', 'job', '--', 'true'], /--ttl is a duration/],
+    [['--ttl', '-5s', 'job', '--', 'true'], /--ttl/],
+    [['--ttl=-5s', 'job', '--', 'true'], /--ttl is a duration/],
+    [['--wait', 'long', 'job', '--', 'true'], /--wait is a duration .*or forever, not "long"/],
+    [['--grace', '5 parsecs', 'job', '--', 'true'], /--grace is a duration/],
+    [['-n', 'job', '--', 'true'], /name of the lock is missing; -n took "job" .* as flock does/],
+    [['-n', 'job', 'other', '--', 'true'], /-n, is a number of at least 1.* as flock does/],
+    [['-w', '10', 'job', '--', 'true'], /Unknown option '-w'; .* --wait 10s/],
+    [['-s', 'job', '--', 'true'], /Unknown option '-s'; .* --shared/],
+    [['--once', '', 'job', '--', 'true'], /period of --once is empty/],
+    [['--retain', '1h', 'job', '--', 'true'], /--retain requires --once/],
+    [['-E', '256', 'job', '--', 'true'], /--conflict-exit-code is a number/],
+    [['-E', 'x', 'job', '--', 'true'], /--conflict-exit-code is a number/],
+    [['-q', '-v', 'job', '--', 'true'], /choose one/],
+    [['--store', '', 'job', '--', 'true'], /--store is empty/],
+    [['--wait', '5s', '-v', '--', 'true'], /name of the lock is missing$/],
+    [['-n', '0', 'job', '--', 'true'], /at least 1/],
+    [['-n', '2', '--shared', 'job', '--', 'true'], /choose one/],
+    [['-n', '2', '--once', 'today', 'job', '--', 'true'], /cannot be combined/],
+    [['--also', 'a', '--once', 'today', 'job', '--', 'true'], /cannot be combined/],
+    [['backup', 'pg_dump', '-h', 'db'], /put -- between/],
+    [['deploy', 'helm', '--version', '2'], /put -- between/],
+    [['backup', 'rsync', '-a'], /Unknown option '-a'; put -- between/],
+    [['backup', 'du', '-h', '--', '.'], /one name of a lock/],
+    [['-h', 'job', '--', 'true'], /cannot be combined with a command/],
+  ];
+  for (const [args, message] of wrong) assert.throws(() => readArguments(args, {}), message);
+});
+
+test('DLOCK_STORE is refused if it is empty or in quotation marks, and is not shown', () => {
+  const reading = (DLOCK_STORE: string) => () =>
+    readArguments(['job', '--', 'true'], { DLOCK_STORE });
+  assert.throws(reading(''), /value of DLOCK_STORE is empty/);
+  for (const url of ['"redis://:secret@127.0.0.1:1"', "'redis://:secret@127.0.0.1:1'"]) {
+    assert.throws(reading(url), /^(?!.*secret).*DLOCK_STORE begins with a quotation mark/);
+  }
+});
+
+test('1M is a minute in every option, with a warning', () => {
+  for (const option of ['--ttl', '--wait', '--min-hold', '--max-hold', '--retain', '--grace']) {
+    const settings = read('--once', 'today', option, '1M');
+    assert.match(settings.warnings.join(), new RegExp(`^${option} 1M .* minutes`));
+    assert.deepEqual({ ...settings, warnings: [] }, read('--once', 'today', option, '1m'));
+  }
+});
+
+test('a period gets a warning if it is a schedule, or a month without --retain', () => {
+  for (const period of ['1h', '0 * * * *', '2026-12']) {
+    assert.equal(read('--once', period).warnings.length, 1, period);
+  }
+  assert.deepEqual(read('--once', '2026-12', '--retain', '32d').warnings, []);
+});
