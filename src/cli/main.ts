@@ -1,7 +1,7 @@
 /** The command `dlock`, which runs another command while it holds a lock. See docs/cli.md. */
 import { once } from 'node:events';
+import { reasonOf } from '../base/errors.js';
 import { UsageError } from '../open/errors.js';
-import { secretsOf } from '../open/store-url.js';
 import { readArguments, type Settings } from './arguments.js';
 import { refuseInvalidText } from './encoding.js';
 import { exitWith } from './exit.js';
@@ -10,11 +10,17 @@ import { withHint } from './failure.js';
 import { help, version } from './output/help.js';
 import { Messages } from './output/messages.js';
 import { Signals } from './process/signals.js';
+import { stopOrphans, watchdogArgument } from './process/watchdog.js';
 import { run } from './run.js';
 
 async function main(): Promise<ExitStatus> {
   try {
-    const settings = readArguments(process.argv.slice(2), process.env);
+    const args = process.argv.slice(2);
+    if (args[0] === watchdogArgument) {
+      await stopOrphans(args[1] ?? '', new Messages());
+      return exitCodes.success;
+    }
+    const settings = readArguments(args, process.env);
     if (settings === 'help') return await print(help);
     if (settings === 'version') return await print(`${version}\n`);
     refuseInvalidText();
@@ -28,7 +34,7 @@ async function main(): Promise<ExitStatus> {
 }
 
 async function runWith(settings: Settings): Promise<ExitStatus> {
-  const messages = new Messages(settings.verbosity, secretsOf(settings.store ?? ''));
+  const messages = new Messages(settings.verbosity);
   // An uncaught error of a store's client must not end dlock while the command runs.
   process.on('uncaughtException', (error) => report(error, messages));
   const signals = new Signals();
@@ -44,7 +50,10 @@ function report(error: unknown, messages: Messages): number {
     messages.write('error', withHint(error));
     return exitCodes.usage;
   }
-  messages.write('error', `an error in dlock: ${error instanceof Error ? error.stack : error}`);
+  messages.write(
+    'error',
+    `an error in dlock: ${error instanceof Error ? error.stack : reasonOf(error)}`,
+  );
   return exitCodes.internalError;
 }
 

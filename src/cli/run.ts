@@ -2,18 +2,19 @@
 import { shown } from '../base/shown.js';
 import { within } from '../base/time-limit.js';
 import { type Lease, type Leases, type LockStore, StoreError, settled } from '../index.js';
-import { muteClients } from '../open/client.js';
 import type { Settings } from './arguments.js';
 import { type ExitStatus, exitCodes } from './exit-status.js';
 import { CommandFailed, reportFailure } from './failure.js';
 import { type Outcome, runUnderLocks } from './locks.js';
 import { durationOf } from './output/duration.js';
 import type { Messages } from './output/messages.js';
+import { muteClients } from './output/mute.js';
 import { Reporter } from './output/reporter.js';
 import type { Signals } from './process/signals.js';
 import { supervise } from './process/supervise.js';
 import { type NamedStore, storeNamedBy } from './store.js';
 import { StoreRetry } from './store-retry.js';
+import { unlessAborted } from './unless-aborted.js';
 
 /**
  * How long dlock waits for the store to confirm the release, in milliseconds. The limit is longest after a
@@ -33,6 +34,8 @@ export async function run(
   signals: Signals,
 ): Promise<ExitStatus> {
   const reporter = new Reporter(settings, messages);
+  // Also with -q, which most crontabs use.
+  for (const warning of settings.warnings) reporter.tell('error', `warning: ${warning}`);
   try {
     const named = storeNamedBy(settings);
     reporter.tell('detail', named.description);
@@ -49,7 +52,7 @@ async function runWithStore(
   signals: Signals,
   reporter: Reporter,
 ): Promise<ExitStatus> {
-  const { interruption: signal } = signals;
+  const { interruption } = signals;
   let store: LockStore | undefined;
   let lease: Lease | Leases | undefined;
   let hasSucceeded = false;
@@ -67,13 +70,13 @@ async function runWithStore(
     hasSucceeded = true;
   };
 
-  const retry = new StoreRetry(settings.wait, signal, (error) => reporter.storeAway(error));
-  const attempt = async () => {
-    store ??= await signals.unlessInterrupted(named.open());
+  const retry = new StoreRetry(settings.wait, interruption, (error) => reporter.storeAway(error));
+  const attempt = async (signal: AbortSignal) => {
+    store ??= await unlessAborted(signal, named.open());
     return runUnderLocks(store, settings, { wait: retry.remaining, signal }, runCommand);
   };
   const finished = retry.run(attempt, () => lease !== undefined);
-  const outcome = signals.unlessInterrupted(finished).then(
+  const outcome = unlessAborted(interruption, finished).then(
     (result) => statusOf(result, settings, reporter),
     // If the command succeeded, a failed release does not change the exit code. It is reported below.
     (error) =>

@@ -1,19 +1,28 @@
 /** With `--wait`, dlock also waits for a store that is not up yet, is full, or does not answer for a while. */
-import { setTimeout as pause } from 'node:timers/promises';
-import { causesOf } from '../base/errors.js';
+import { onAbort } from '../base/abort.js';
+import { Alarm } from '../base/alarm.js';
+import { clock, pause } from '../base/clock.js';
 import { growingPauses } from '../base/pauses.js';
 import { StoreError, subscribe } from '../index.js';
 import { UnusableStore } from '../open/client.js';
+import { isTransient } from './transient-errors.js';
+import { unlessAborted } from './unless-aborted.js';
 
 /** The pauses between attempts grow from the first to the second of these, in milliseconds. */
 const shortestPause = 100;
 const longestPause = 5_000;
+/** However short the wait is, the store has as many milliseconds to answer as it has without `--wait`. */
+const answerTime = 5_000;
+/** How long the attempt at the end of the wait may take, in milliseconds. */
+const lastAnswerTime = 1_000;
+
+type Attempt<T> = (signal: AbortSignal) => Promise<T>;
 
 export class StoreRetry {
   readonly #wait: number;
   readonly #signal: AbortSignal;
   readonly #onFailure: (error: unknown) => void;
-  /** When `--wait` is over, by the monotonic clock. It counts from the first answer or failure of the store. */
+  /** When `--wait` is over, by the monotonic clock. It counts from the first refusal, or the first failed attempt. */
   #end: number | undefined;
 
   /**
@@ -24,13 +33,15 @@ export class StoreRetry {
     this.#wait = wait;
     this.#signal = signal;
     this.#onFailure = onFailure;
-    subscribe('refused', () => this.#startClock());
+    subscribe('refused', () => {
+      this.#end ??= clock.monotonic() + wait;
+    });
   }
 
   /** How much of the wait is left, in milliseconds. */
   get remaining(): number {
     if (this.#end === undefined) return this.#wait;
-    return Math.max(0, Math.ceil(this.#end - performance.now()));
+    return Math.max(0, Math.ceil(this.#end - clock.monotonic()));
   }
 
   /**
@@ -39,53 +50,44 @@ export class StoreRetry {
    * @param isFinal whether the attempt must not be repeated any more, because the command has started.
    * @throws the last failure, any other failure at once, or the reason of the signal.
    */
-  async run<T>(attempt: () => Promise<T>, isFinal: () => boolean): Promise<T> {
+  async run<T>(attempt: Attempt<T>, isFinal: () => boolean): Promise<T> {
+    const start = clock.monotonic();
     const pauses = growingPauses(shortestPause, longestPause);
+    let next = () => attempt(this.#signal);
     for (;;) {
+      const isLast = this.remaining === 0;
       try {
-        return await attempt();
+        return await next();
       } catch (error) {
-        if (this.remaining === 0 || isFinal() || !isUnavailable(error)) throw error;
+        this.#end ??= start + this.#wait;
+        const deadline = Math.max(start + answerTime, this.#end + lastAnswerTime);
+        const isOver = isLast || clock.monotonic() >= deadline;
+        if (isOver || isFinal() || !isUnavailable(error)) throw error;
         this.#onFailure(error);
+        next = () => this.#unlessSilent(attempt, deadline, error);
       }
-      this.#startClock();
-      const length = Math.min(pauses.next().value, this.remaining);
-      await pause(length, undefined, { signal: this.#signal }).catch(() => {});
-      this.#signal.throwIfAborted();
+      await unlessAborted(this.#signal, pause(Math.min(pauses.next().value, this.remaining)));
     }
   }
 
-  #startClock(): void {
-    this.#end ??= performance.now() + this.#wait;
+  /** Aborts the attempt with `failure`, unless the store grants or refuses a lock before the deadline. */
+  #unlessSilent<T>(attempt: Attempt<T>, deadline: number, failure: unknown): Promise<T> {
+    const controller = new AbortController();
+    const alarm = new Alarm(() => controller.abort(failure));
+    if (deadline < Infinity) alarm.setIn(deadline - clock.monotonic());
+    const cancel = () => alarm.cancel();
+    const cleanUps = [
+      cancel,
+      subscribe('granted', cancel),
+      subscribe('refused', cancel),
+      onAbort(this.#signal, () => controller.abort(this.#signal.reason)),
+    ];
+    return attempt(controller.signal).finally(() => {
+      for (const cleanUp of cleanUps) cleanUp();
+    });
   }
 }
 
-/** The error codes of servers that are not running, not in the DNS yet, full, read-only or shutting down. */
-const codes = new Set(
-  `ECONNREFUSED EHOSTUNREACH ENETUNREACH ENETDOWN EAI_AGAIN ENOTFOUND ECONNRESET EPIPE ETIMEDOUT
-  PROTOCOL_CONNECTION_LOST ER_CON_COUNT_ERROR ER_TOO_MANY_USER_CONNECTIONS ER_USER_LIMIT_REACHED ER_SERVER_SHUTDOWN
-  ER_OPTION_PREVENTS_STATEMENT 53300 57P01 57P02 57P03 25006
-  ENOSPC EDQUOT ER_DISK_FULL ER_RECORD_FILE_FULL 53100 53200`.split(/\s+/),
-);
-
-/** The messages of servers, proxies and clients in the same cases. */
-const messages = [
-  /^(LOADING|MASTERDOWN|CLUSTERDOWN|READONLY|ERR max number of clients reached)\b/,
-  /\b(OOM command not allowed|MISCONF|NOREPLICAS)\b/,
-  /^etcdserver: (no leader|leader changed|not ready|request timed out|too many requests|mvcc: database space exceeded)/,
-  /out of memory/i,
-  /too many (open )?connections|no more connections allowed|max(imum)? client/i,
-  /^(Connection terminated|Socket closed unexpectedly|socket (end|error)|The client is closed)/,
-  / within \d+ ms|time(d )?out/i,
-];
-
-/** Whether an error, or one of its causes, says that the store may work a little later. */
 function isUnavailable(error: unknown): boolean {
-  if (!(error instanceof StoreError || error instanceof UnusableStore)) return false;
-  return [...causesOf(error)].some((each) => {
-    const { code = '', syscall, message = '' } = Object(each) as Partial<NodeJS.ErrnoException>;
-    // A Unix socket that does not exist yet. A missing certificate file has the same code.
-    if (code === 'ENOENT') return syscall === 'connect';
-    return codes.has(code) || messages.some((one) => one.test(message));
-  });
+  return (error instanceof StoreError || error instanceof UnusableStore) && isTransient(error);
 }

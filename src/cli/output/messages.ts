@@ -27,14 +27,11 @@ const levels: Record<Verbosity, readonly Level[]> = {
 
 export class Messages {
   readonly #verbosity: Verbosity;
-  readonly #secrets: readonly string[];
   #hasProgressLine = false;
   #written: Promise<unknown> = Promise.resolve();
 
-  /** @param secrets texts that messages show as `***`. */
-  constructor(verbosity: Verbosity = 'normal', secrets: readonly string[] = []) {
+  constructor(verbosity: Verbosity = 'normal') {
     this.#verbosity = verbosity;
-    this.#secrets = secrets;
   }
 
   write(level: Level, text: string): void {
@@ -57,8 +54,7 @@ export class Messages {
   }
 
   #format(text: string): string {
-    const redacted = this.#secrets.reduce((rest, secret) => rest.replaceAll(secret, '***'), text);
-    return `dlock: ${escapeControls(redacted)}`;
+    return `dlock: ${escapeControls(text)}`;
   }
 
   /** Ignores errors: a closed stderr or a full disk must not affect the command or the lock. */

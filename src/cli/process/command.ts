@@ -1,6 +1,5 @@
 /** The command that runs under the lease: how it is started, signalled and stopped. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';
@@ -22,14 +21,6 @@ export class StartError extends Error {
   }
 }
 
-/** What may still run after the command was stopped. */
-export interface SurvivingProcesses {
-  /** The ids of processes that dlock has no permission to signal. */
-  readonly notPermitted: number[];
-  /** False if the system does not list its processes, so dlock could not find those that the command started. */
-  readonly isListed: boolean;
-}
-
 export class Command {
   readonly pid: number | undefined;
   /** Resolves when the command has ended; rejects with a StartError. */
@@ -41,9 +32,8 @@ export class Command {
    * Starts the command without a shell and without pipes: it inherits dlock's stdin, stdout and stderr. It also
    * stays in dlock's process group, so it is in the foreground of a terminal if dlock is.
    */
-  constructor(settings: Settings, fence: number | undefined) {
+  constructor(settings: Settings, fence: number | undefined, mark: string) {
     const { name, command, commandArguments, ttl, maxHold } = settings;
-    const mark = randomUUID();
     const env: NodeJS.ProcessEnv = { ...process.env, DLOCK_NAME: name, DLOCK_TTL: `${ttl}` };
     env[markVariable] = [env[markVariable] || [], mark].flat().join(' ');
     // If dlock itself runs under another dlock, these are about the other lock.
@@ -70,11 +60,15 @@ export class Command {
     }
   }
 
-  /** Stops the command and all that it started: sends SIGTERM, and SIGKILL after `grace` milliseconds. */
-  async stop(grace: number): Promise<SurvivingProcesses> {
+  /**
+   * Stops the command and all that it started: sends SIGTERM, and SIGKILL after `grace` milliseconds.
+   *
+   * @param warn gets the messages about processes that may still run.
+   */
+  async stop(grace: number, warn: (text: string) => void): Promise<void> {
     await this.#tree?.stop(grace);
-    const { notPermitted, isListed = true } = this.#tree ?? {};
-    return { notPermitted: [...(notPermitted ?? [])], isListed };
+    for (const warning of this.#tree?.warnings ?? []) warn(warning);
+    if (!this.#tree?.notPermitted.size) await this.ended;
   }
 
   #isRunning(): boolean {

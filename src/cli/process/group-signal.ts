@@ -38,7 +38,7 @@ export class GroupSignalProbe {
 
   end(): void {
     this.#hasEnded = true;
-    this.#process.kill('SIGKILL');
+    if (this.#process.pid) this.#process.kill('SIGKILL');
   }
 
   async #check(signal: NodeJS.Signals): Promise<boolean | undefined> {

@@ -23,12 +23,14 @@ export interface Guard {
  *
  * @param ttl at most `maxHold`.
  * @param grace how long the command may take to end, in milliseconds; capped at a third of the ttl.
+ * @param onDeadline is called at once and after each renewal, with the milliseconds until SIGKILL would be due.
  */
 export function guard(
   lease: Lease | Leases,
   ttl: number,
   grace: number,
   maxHold = Infinity,
+  onDeadline: (timeLeft: number, grace: number) => void = () => {},
 ): Guard {
   const { signal } = lease;
   const cappedGrace = Math.min(grace, Math.floor(ttl / 3));
@@ -40,8 +42,10 @@ export function guard(
   });
   // A renewal for less than the ttl means that `maxHold` ends the lease.
   let endsByMaxHold = maxHold === ttl;
+  const reportDeadline = () => onDeadline(lease.remaining - killTime, cappedGrace);
   const unsubscribe = subscribe('renewed', (event) => {
     endsByMaxHold = event.ttl < ttl;
+    reportDeadline();
   });
   const onLost = () => report(signal.reason);
   const check = () => {
@@ -51,6 +55,7 @@ export function guard(
   };
   const alarm = new Alarm(check);
   signal.addEventListener('abort', onLost, { once: true });
+  reportDeadline();
   check();
   return {
     danger,

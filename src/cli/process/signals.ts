@@ -3,14 +3,15 @@
  * passed on to the command.
  */
 import { EventEmitter } from 'node:events';
-import { onAbort } from '../../base/abort.js';
 
 /**
- * The signals that would end dlock by default, and leave the command running without supervision. The list leaves out
+ * The signals that would end dlock by default. The list leaves out
  *
  * - signals that Node.js cannot catch: SIGKILL and the real-time signals;
- * - signals that report a fault of dlock itself, such as SIGSEGV;
+ * - signals that report a fault of dlock itself, such as SIGSEGV and SIGSYS;
  * - signals that dlock's own writes can cause, and that Node.js ignores: SIGPIPE and SIGXFSZ.
+ *
+ * If one of those ends dlock, the watchdog stops the command.
  */
 const fatal: NodeJS.Signals[] = [
   'SIGTERM',
@@ -53,15 +54,6 @@ export class Signals extends EventEmitter<{ signal: [NodeJS.Signals] }> {
   /** Its reason is {@link Interrupted}. */
   get interruption(): AbortSignal {
     return this.#interruption.signal;
-  }
-
-  /** Settles as `work` does, but rejects at once if a signal interrupts dlock. */
-  unlessInterrupted<T>(work: Promise<T>): Promise<T> {
-    const signal = this.interruption;
-    return new Promise((resolve, reject) => {
-      const stopListening = onAbort(signal, () => reject(signal.reason));
-      work.finally(stopListening).then(resolve, reject);
-    });
   }
 
   #receive(signal: NodeJS.Signals): void {

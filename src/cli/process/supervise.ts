@@ -1,4 +1,5 @@
 /** Supervises the command while it runs: forwards signals to it, and stops it before its lease ends. */
+import { randomUUID } from 'node:crypto';
 import type { Lease, Leases } from '../../index.js';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';
@@ -8,6 +9,7 @@ import { Command } from './command.js';
 import { GroupSignalProbe } from './group-signal.js';
 import { guard, type StopReason } from './guard.js';
 import type { Signals } from './signals.js';
+import { Watchdog } from './watchdog.js';
 
 /**
  * Starts the command, and resolves when it has ended: to its status, or, if it was stopped because the lease was
@@ -22,26 +24,37 @@ export async function supervise(
   reporter: Reporter,
 ): Promise<ExitStatus> {
   signals.interruption.throwIfAborted();
+  const { name, ttl, grace, maxHold } = settings;
+  const { fence } = 'of' in lease ? lease.of(name) : lease;
+  const mark = randomUUID();
   const probe = new GroupSignalProbe();
-  const { fence } = 'of' in lease ? lease.of(settings.name) : lease;
-  const command = new Command(settings, fence);
-  signals.on('signal', (signal) => void forward(signal, command, probe, reporter));
-  const guarded = guard(lease, settings.ttl, settings.grace, settings.maxHold);
+  const watchdog = new Watchdog(name, mark, ({ message }) =>
+    reporter.tell('info', `if dlock is killed, the command will keep running (${message})`),
+  );
+  const guarded = guard(lease, ttl, grace, maxHold, (...times) => watchdog.setDeadline(...times));
   try {
-    if (command.pid) reporter.tell('detail', `the command runs as process ${command.pid}`);
+    const command = new Command(settings, fence, mark);
+    signals.on('signal', (signal) => void forward(signal, command, probe, reporter));
+    if (command.pid) {
+      watchdog.watch(command.pid);
+      reporter.tell('detail', `the command runs as process ${command.pid}`);
+    }
     const first = await Promise.race([
       command.ended.then((status) => ({ status })),
       guarded.danger.then((danger) => ({ danger })),
     ]);
     if ('danger' in first) {
       const status = reportDanger(first.danger, settings, reporter);
-      await stop(command, guarded.grace(), reporter);
+      const timeLeft = guarded.grace();
+      watchdog.setDeadline(timeLeft, timeLeft);
+      await command.stop(timeLeft, (warning) => reporter.tell('error', warning));
       return status;
     }
     reporter.tell('detail', `the command ended with ${first.status}`);
     return first.status;
   } finally {
     guarded.cancel();
+    watchdog.end();
     probe.end();
   }
 }
@@ -77,21 +90,4 @@ function reportDanger(danger: StopReason, { maxHold }: Settings, reporter: Repor
   }
   reporter.write(`${danger.message}${trouble ? ` (${trouble})` : ''}; stopping the command`);
   return danger.reason === 'max-hold' ? exitCodes.heldTooLong : exitCodes.lost;
-}
-
-/** Stops the command and the processes that it started, and reports those that may still run. */
-async function stop(command: Command, grace: number, reporter: Reporter): Promise<void> {
-  const { notPermitted, isListed } = await command.stop(grace);
-  if (!isListed) {
-    reporter.tell(
-      'error',
-      'the system does not list its processes; what the command started may still run',
-    );
-  }
-  if (notPermitted.length > 0) {
-    const processes = notPermitted.join(', ');
-    reporter.tell('error', `no permission to stop process ${processes}; it may still run`);
-  } else {
-    await command.ended;
-  }
 }

@@ -25,18 +25,29 @@ export class ProcessTree {
   readonly #mark: string;
   /** The start times of all processes found so far, by pid. */
   readonly #known = new Map<number, string>();
-  readonly #root: Root;
+  readonly #root: Root | undefined;
   readonly #listAll: typeof listProcesses;
   /** The ids of processes that dlock has no permission to signal. */
   readonly notPermitted = new Set<number>();
   /** False once the system did not list its processes. Some may then have got no signal. */
-  isListed = true;
+  #isListed = true;
 
   /** @param mark the last word of {@link markVariable} in the environment of the command. */
-  constructor(root: Root, mark: string, listAll = listProcesses) {
+  constructor(root: Root | undefined, mark: string, listAll = listProcesses) {
     this.#root = root;
     this.#mark = mark;
     this.#listAll = listAll;
+  }
+
+  /** Messages about the processes that may have survived `stop`. */
+  get warnings(): string[] {
+    const unlisted =
+      'the system does not list its processes; what the command started may still run';
+    const pids = [...this.notPermitted].join(', ');
+    return [
+      ...(this.#isListed ? [] : [unlisted]),
+      ...(pids ? [`no permission to stop process ${pids}; it may still run`] : []),
+    ];
   }
 
   /** Sends SIGTERM to all processes, and SIGKILL to those that still run after `grace` milliseconds. */
@@ -92,10 +103,11 @@ export class ProcessTree {
   /** All processes of the machine, as far as the system lists them, and always the command itself. */
   #listMachine(): Process[] {
     const listed = this.#listAll();
-    if (!listed) this.isListed = false;
+    if (!listed) this.#isListed = false;
     const all = listed ?? [];
+    if (!this.#root?.isRunning()) return all;
     const { pid } = this.#root;
-    if (!this.#root.isRunning() || all.some((each) => each.pid === pid)) return all;
+    if (all.some((each) => each.pid === pid)) return all;
     return [{ pid, parent: process.pid, started: '' }, ...all];
   }
 
@@ -105,7 +117,7 @@ export class ProcessTree {
    */
   #list(): Process[] {
     const all = this.#listMachine();
-    const root = this.#root.isRunning() ? this.#root.pid : undefined;
+    const root = this.#root?.isRunning() ? this.#root.pid : undefined;
     const isKnown = ({ pid, started }: Process) => pid === root || this.#known.get(pid) === started;
     const isMarked = ({ pid }: Process) => readProcessEnv(pid, markVariable).includes(this.#mark);
     const tree = new Set(all.filter((each) => isKnown(each) || isMarked(each)));

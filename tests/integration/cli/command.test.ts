@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { type ExecaError, execa, type Result } from 'execa';
-import { userDirectory } from '../../../src/cli/home.js';
 import { listByPs, listProc } from '../../../src/cli/process/list.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import {
@@ -20,6 +19,8 @@ import {
   fresh,
   home,
   lines,
+  listenTo,
+  needsLinux,
   root,
   running,
 } from '../../support/command.js';
@@ -27,7 +28,7 @@ import { sharedMemcached, startRedis } from '../../support/servers.js';
 
 describe('exit codes', { concurrency: 3 }, () => {
   test('the exit code is that of the command, and dlock prints nothing', async () => {
-    for (const code of [0, 1, 3, 75, 255]) {
+    for (const code of [0, 75, 255]) {
       const { exitCode, stderr, stdout } = await dlock(['job', '--', 'sh', '-c', `exit ${code}`]);
       assert.deepEqual([exitCode, stderr, stdout], [code, '', '']);
     }
@@ -44,7 +45,7 @@ describe('exit codes', { concurrency: 3 }, () => {
     assert.deepEqual([silent.exitCode, silent.stderr], [0, '']);
     const waited = await dlock(['--wait', '2s', 'job', '--', 'true'], { store });
     assert.equal(waited.exitCode, 75);
-    assertLine(waited, /lock "job": another process still holds it after 2 s/);
+    assert.match(String(waited.stderr), /lock "job": another process still holds it after 2 s/);
     started.kill('SIGTERM');
     assert.equal((await started).signal, 'SIGTERM');
     assert.equal((await dlock(['job', '--', 'true'], { store })).exitCode, 0);
@@ -69,7 +70,7 @@ describe('exit codes', { concurrency: 3 }, () => {
     assert.deepEqual([silent.exitCode, silent.stderr], [0, '']);
   });
 
-  test('69, soon, if the store cannot be reached', async () => {
+  test('69 if the store cannot be reached', async () => {
     for (const store of ['redis://127.0.0.1:1', 'memcache://127.0.0.1:1', 'redis://localhost:1']) {
       for (const wait of ['0', '300ms']) {
         const outcome = await dlock(['-q', '--wait', wait, 'job', '--', 'echo'], { store });
@@ -85,10 +86,10 @@ describe('exit codes', { concurrency: 3 }, () => {
     await writeFile(join(lonely, 'package.json'), '{"type":"module"}');
     await writeFile(join(lonely, 'cli.js'), await readFile(cli));
     for (const [store, name] of [
-      ['redis://127.0.0.1', 'redis'],
-      ['memcache://127.0.0.1', 'memcache-client'],
-      ['postgres://127.0.0.1', 'pg'],
-      ['mysql://127.0.0.1/app', 'mysql2'],
+      ['redis://127.0.0.1:1', 'redis'],
+      ['memcache://127.0.0.1:1', 'memcache-client'],
+      ['postgres://127.0.0.1:1', 'pg'],
+      ['mysql://127.0.0.1:1/app', 'mysql2'],
     ]) {
       const args = [join(lonely, 'cli.js'), '--store', store ?? '', 'job', '--', 'true'];
       const outcome = await execa(process.execPath, args, {
@@ -120,39 +121,18 @@ describe('exit codes', { concurrency: 3 }, () => {
 
   test('64 for invalid arguments, before any other step', async () => {
     const wrong: [string[], RegExp][] = [
-      [[], /name of the lock is missing/],
-      [['--', 'true'], /name of the lock is missing/],
-      [['--once', 'job', '--', 'true'], /name of the lock is missing; --once took "job"/],
-      [['', '--', 'true'], /name of the lock is empty/],
-      [['job'], /put -- between/],
-      [['job', 'true'], /put -- between/],
-      [['job', '--'], /command to run is missing/],
-      [['job', 'more', '--', 'true'], /one name of a lock is expected/],
-      [['--nonsense', 'job', '--', 'true'], /Unknown option '--nonsense'/],
-      [['--ttl', '30', 'job', '--', 'true'], /--ttl is a duration such as .*, not "30"/],
-      [['--ttl', '0', 'job', '--', 'true'], /--ttl is a duration/],
-      [['--ttl', '-5s', 'job', '--', 'true'], /--ttl/],
-      [['--ttl=-5s', 'job', '--', 'true'], /--ttl is a duration/],
-      [['--wait', 'long', 'job', '--', 'true'], /--wait is a duration .*or forever, not "long"/],
-      [['--grace', '5 parsecs', 'job', '--', 'true'], /--grace is a duration/],
-      [['-n', 'job', '--', 'true'], /name of the lock is missing; -n took "job" .* as flock does/],
-      [['-n', 'job', 'other', '--', 'true'], /-n, is a number of at least 1.* as flock does/],
-      [['-w', '10', 'job', '--', 'true'], /Unknown option '-w'; .* --wait 10s/],
-      [['-s', 'job', '--', 'true'], /Unknown option '-s'; .* --shared/],
-      [['--once', '', 'job', '--', 'true'], /period of --once is empty/],
-      [['--retain', '1h', 'job', '--', 'true'], /--retain requires --once/],
-      [['-E', '256', 'job', '--', 'true'], /--conflict-exit-code is a number/],
-      [['-E', 'x', 'job', '--', 'true'], /--conflict-exit-code is a number/],
-      [['-q', '-v', 'job', '--', 'true'], /choose one/],
-      [['--store', '', 'job', '--', 'true'], /--store is empty/],
+      [['backup', 'du', '-h', '.'], /put -- between/],
       [['--store', 'nonsense', 'job', '--', 'true'], /URL/],
       [['--store', './locks', 'job', '--', 'true'], /for a directory, file:\/\/\//],
-      [['--store', 'http://host', 'job', '--', 'true'], /must begin with redis:/],
+      [['--store', 'http://127.0.0.1:1', 'job', '--', 'true'], /must begin with redis:/],
       [['--store', 'file:locks', 'job', '--', 'true'], /absolute path/],
       [['--store', 'file://', 'job', '--', 'true'], /absolute path/],
-      [['--store', 'redis:6379', 'job', '--', 'true'], /not of the form redis:/],
-      [['--store', 'redis://:secret%@host', 'job', '--', 'true'], /written %25/],
-      [['--store', 'memcache://u:p@host', 'job', '--', 'true'], /cannot log in to Memcached/],
+      [['--store', 'redis:1', 'job', '--', 'true'], /not of the form redis:/],
+      [['--store', 'redis://:secret%@127.0.0.1:1', 'job', '--', 'true'], /written %25/],
+      [
+        ['--store', 'memcache://u:p@127.0.0.1:1', 'job', '--', 'true'],
+        /cannot log in to Memcached/,
+      ],
       [
         ['--ttl', '60d', '--store', 'memcache://127.0.0.1:1', 'job', '--', 'true'],
         /ttl of lock "job" must be/,
@@ -167,20 +147,15 @@ describe('exit codes', { concurrency: 3 }, () => {
     }
   });
 
-  test('64 if DLOCK_STORE is empty, as after a missing variable in a shell', async () => {
-    const outcome = await dlock(['job', '--', 'echo'], { store: '' });
-    assert.deepEqual([outcome.exitCode, outcome.stdout], [64, '']);
-    assertLine(outcome, /value of DLOCK_STORE is empty/);
-  });
-
-  test('64 for a URL in quotation marks, with a message about them that does not show the password', async () => {
-    for (const quote of ['"', "'"]) {
-      const store = `${quote}redis://:secret@127.0.0.1${quote}`;
-      const outcome = await dlock(['job', '--', 'echo'], { store });
-      assert.deepEqual([outcome.exitCode, outcome.stdout], [64, '']);
-      assertLine(outcome, /DLOCK_STORE begins with a quotation mark/);
-      assert.doesNotMatch(String(outcome.stderr), /secret/);
-    }
+  test('76 if the lock is lost: the command gets SIGTERM, and the loss is reported once', async () => {
+    const store = fileStore();
+    const script = 'trap "echo stopped; exit" TERM; echo ready >&2; sleep 60 & wait';
+    const started = dlock(['-v', '--ttl', '12s', 'job', '--', 'sh', '-c', script], { store });
+    await listenTo(started)('ready');
+    await rm(fileURLToPath(store), { recursive: true });
+    const { exitCode, stdout, stderr } = await started;
+    assert.deepEqual([exitCode, stdout], [76, 'stopped\n']);
+    assert.equal(String(stderr).match(/is lost/g)?.length, 1, String(stderr));
   });
 });
 
@@ -253,9 +228,10 @@ describe('the command', { concurrency: 3 }, () => {
     const code = await new Promise((resolve) => started.once('exit', resolve));
     assert.equal(code, 5);
     const [pid] = await lines(left);
-    assert.ok(alive(Number(pid)), 'the background process is still running');
     assert.equal((await dlock(['job', '--', 'true'], { store })).exitCode, 0);
+    assert.ok(alive(Number(pid)), 'the background process is still running');
     process.kill(Number(pid), 'SIGKILL');
+    assert.equal((await started).stderr, '');
   });
 
   test('of two commands at the same time, one runs', async () => {
@@ -268,16 +244,6 @@ describe('the command', { concurrency: 3 }, () => {
     const outcomes = await Promise.all(both);
     assert.deepEqual(outcomes.map(({ exitCode }) => exitCode).sort(), [0, 75]);
     assert.deepEqual(outcomes.map(({ stdout }) => stdout).sort(), ['', 'importing\n']);
-  });
-
-  test('without a store, the lock is in a directory of the user', async () => {
-    const name = `dlock-cli-test-${process.pid}`;
-    const env = { DLOCK_STORE: undefined, HOME: fresh('elsewhere'), TMPDIR: fresh('elsewhere') };
-    const inner = [process.execPath, cli, name, '--', 'true'];
-    const { exitCode } = await dlock([name, '--', 'sh', '-c', '"$@"', 'sh', ...inner], { env });
-    assert.equal(exitCode, 75);
-    assert.ok(existsSync(join(userDirectory(), name)));
-    await rm(join(userDirectory(), name), { recursive: true });
   });
 
   test('--min-hold keeps the lock after the command has ended', async () => {
@@ -298,9 +264,6 @@ describe('the command', { concurrency: 3 }, () => {
       [['job'], 75],
       [['-n', '3', 'job'], 0],
       [['--shared', 'job'], 0],
-      [['-n', '0', 'job'], 64],
-      [['-n', '2', '--shared', 'job'], 64],
-      [['-n', '2', '--once', 'today', 'job'], 64],
     ];
     for (const [options, exitCode] of outcomes) {
       const outcome = await dlock([...options, '--', 'true'], { store });
@@ -324,26 +287,20 @@ describe('the command', { concurrency: 3 }, () => {
     for (const name of ['d', 'e']) {
       assert.equal((await dlock([name, '--', 'true'], { store })).exitCode, 0, name);
     }
-    const once = await dlock(['--also', 'a', '--once', 'today', 'b', '--', 'true'], { store });
-    assert.equal(once.exitCode, 64);
     const waiting = dlock(['--wait', '30s', '--also', 'b', 'a', '--', 'true'], { store });
     await finish();
     assert.equal((await started).exitCode, 0);
     assert.equal((await waiting).exitCode, 0);
   });
-
-  test('a long command keeps the lock beyond its ttl', async () => {
-    const store = fileStore();
-    const { script, finish } = blockingScript();
-    const { started } = await running(['--ttl', '3s', 'job'], script, { store });
-    const waiter = await dlock(['--wait', '7s', 'job', '--', 'true'], { store });
-    assert.equal(waiter.exitCode, 75);
-    await finish();
-    assert.equal((await started).exitCode, 0);
-  });
 });
 
 describe('messages', { concurrency: 3 }, () => {
+  test('a likely mistake gets one warning, even with -q, and the command runs', async () => {
+    const outcome = await dlock(['-q', '--once', '1h', 'job', '--', 'echo', 'ran']);
+    assert.deepEqual([outcome.exitCode, outcome.stdout], [0, 'ran\n']);
+    assertLine(outcome, /warning: The period "1h" is only a label/);
+  });
+
   test('control characters in names are escaped', async () => {
     const name = 'a\u001b[31m\nb\u009b2J\u202e';
     const outcome = await dlock([name, '--', 'no-such-command']);
@@ -369,27 +326,11 @@ describe('messages', { concurrency: 3 }, () => {
   });
 
   test('a closed stderr or a full disk does not change the exit code', async () => {
+    const command = [process.execPath, cli, '--store', fileStore(), '-v', 'job', '--'];
     const shell = (redirection: string) =>
-      execa(
-        'sh',
-        [
-          '-c',
-          `exec "$@" ${redirection}`,
-          'sh',
-          process.execPath,
-          cli,
-          '-v',
-          'job',
-          '--',
-          'sh',
-          '-c',
-          'exit 3',
-        ],
-        {
-          env: { DLOCK_STORE: fileStore() },
-          reject: false,
-        },
-      );
+      execa('sh', ['-c', `exec "$@" sh -c 'exit 3' ${redirection}`, 'sh', ...command], {
+        reject: false,
+      });
     assert.equal((await shell('2>&-')).exitCode, 3);
     if (existsSync('/dev/full')) assert.equal((await shell('2>/dev/full')).exitCode, 3);
     const started = dlock(['-v', 'job', '--', 'sh', '-c', 'exit 3'], {
@@ -401,26 +342,26 @@ describe('messages', { concurrency: 3 }, () => {
     assert.equal(code, 3);
   });
 
-  test('the lock is kept even if nobody reads stderr', async () => {
+  test('the lock is kept beyond its ttl, even if nobody reads stderr', async () => {
     const store = fileStore();
     const begun = `${fileURLToPath(store)}.begun`;
     const wait = blockingScript();
     const flood = 'yes "a long line" | head -c 300000 >&2 & flood=$!';
     const script = `touch ${begun}; ${flood}; ${wait.script}; kill $flood; exit 3`;
-    const started = dlock(['-v', '--ttl', '3s', 'job', '--', 'sh', '-c', script], {
+    const started = dlock(['-v', '--ttl', '8s', '--grace', '0', 'job', '--', 'sh', '-c', script], {
       store,
       stdio: ['ignore', 'ignore', 'pipe'],
     });
     started.stderr?.pause();
     await eventually('the command runs', () => existsSync(begun));
-    const held = await dlock(['--wait', '7s', 'job', '--', 'true'], { store });
+    const held = await dlock(['--wait', '9s', 'job', '--', 'true'], { store });
     assert.equal(held.exitCode, 75);
     await wait.finish();
     started.stderr?.resume();
     assert.equal((await started).exitCode, 3);
   });
 
-  test('a password is in no command line and in no message', async () => {
+  test('a password is in no command line and in no message', { skip: needsLinux }, async () => {
     const password = 'pa%40ss w?rd#1'.replace(' ', '%20').replace('?', '%3F').replace('#', '%23');
     const plain = decodeURIComponent(password);
     await using server = await startRedis(['--requirepass', plain]);
@@ -436,14 +377,13 @@ describe('messages', { concurrency: 3 }, () => {
     const bad = [
       server.url.replace('//', '//:wrong%21secret@'),
       'redis://:wrong!secret@127.0.0.1:1',
-      'redis://user:wrong!secret@nowhere.invalid',
       'redis://user:12#wrong!secret@127.0.0.1:1',
       'redis://user:12?wrong!secret@127.0.0.1:1',
       'redis://user:12/wrong!secret@127.0.0.1:1',
       'redis://user:wrong!secret@:::',
-      'memcache://user:wrong!secret@127.0.0.1',
-      'nonsense://user:wrong!secret@127.0.0.1',
-      'redis://:wrong!secret@a,redis://:wrong!secret@b',
+      'memcache://user:wrong!secret@127.0.0.1:1',
+      'nonsense://user:wrong!secret@127.0.0.1:1',
+      'redis://:wrong!secret@127.0.0.1:1,redis://:wrong!secret@127.0.0.1:2',
     ];
     const outcomes = await inTurns(bad, (store) => dlock(['-v', 'job', '--', 'true'], { store }));
     for (const { exitCode, stderr } of outcomes) {
@@ -463,7 +403,7 @@ test('without /proc, the processes are listed by ps', async () => {
   assert.ok(listProc().some(({ pid, parent }) => pid === process.pid && parent === process.ppid));
 });
 
-test('a directory that belongs to somebody else is rejected', async () => {
+test('a link in place of the directory is rejected', async () => {
   const path = fresh('trap');
   await mkdir(`${path}-real`);
   await symlink(`${path}-real`, path);

@@ -1,65 +1,77 @@
-/** Which errors of a store `--wait` waits out. */
+/** Which errors of a store `--wait` waits out, and for how long. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { pause } from '../../../src/base/clock.js';
 import { StoreRetry } from '../../../src/cli/store-retry.js';
+import { isTransient } from '../../../src/cli/transient-errors.js';
+import { unlessAborted } from '../../../src/cli/unless-aborted.js';
+import { locked, tryAcquire } from '../../../src/index.js';
 import { UnusableStore } from '../../../src/open/client.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+import { ScriptedStore } from '../../support/scripted-store.js';
 
-const { signal } = new AbortController();
+const clock = useFakeClock();
+const failure = new UnusableStore('not connected within 5000 ms');
+const retryFor = (wait: number) => new StoreRetry(wait, new AbortController().signal, () => {});
 
-test("errors that are each other's cause do not cause an endless search", async () => {
-  const one = new Error('one');
-  const other = new Error('other', { cause: one });
-  one.cause = other;
-  const failure = new UnusableStore('no', { cause: one });
-  const retry = new StoreRetry(60_000, signal, () => assert.fail('it waits'));
-  await assert.rejects(
-    retry.run(
-      () => Promise.reject(failure),
-      () => false,
-    ),
-    failure,
-  );
-});
-
-test('a failed request is repeated until the time is up, but not after the command has started', async () => {
-  const failure = new UnusableStore('connect', {
-    cause: Object.assign(new Error('refused'), { code: 'ECONNREFUSED' }),
-  });
-  for (const [hasBegun, atLeast, atMost] of [
-    [false, 2, 10],
-    [true, 1, 1],
-  ] as const) {
-    let attempts = 0;
-    const retry = new StoreRetry(200, signal, () => {});
-    const attempt = () => {
-      attempts += 1;
-      return Promise.reject(failure);
+for (const [what, wait, failsAfter, hasStarted, expected] of [
+  ['a store that is down is tried until the wait ends', 2_000, 0, false, 2_000],
+  ['a silent store gets five seconds of a short wait', 2_000, 5_000, false, 5_000],
+  ['a silent store gets one second after a long wait', 6_000, 5_000, false, 7_000],
+  ['a store that is slower than the wait is asked once more', 10, 20, false, 40],
+  ['nothing is repeated after the command has started', 2_000, 20, true, 20],
+] as const) {
+  test(what, async () => {
+    const start = clock.monotonic();
+    const attempt = async (signal: AbortSignal) => {
+      await unlessAborted(signal, pause(failsAfter));
+      throw failure;
     };
-    await assert.rejects(
-      retry.run(attempt, () => hasBegun),
-      failure,
-    );
-    assert.ok(attempts >= atLeast && attempts <= atMost, `${attempts}`);
-  }
+    const ended = retryFor(wait).run(attempt, () => hasStarted);
+    assert.equal(await clock.passing(ended.catch((error) => error)), failure);
+    const took = clock.monotonic() - start;
+    assert.ok(Math.abs(took - expected) < 5, `${took} ms`);
+  });
+}
+
+test('the end of the wait does not abort an attempt that has got the lock', async () => {
+  const store = new ScriptedStore();
+  store.answers.acquire = [failure, { granted: true }];
+  const attempt = (signal: AbortSignal) =>
+    locked(store, 'import', () => unlessAborted(signal, pause(10_000)));
+  assert.ok((await clock.passing(retryFor(1_000).run(attempt, () => false))).ran);
 });
 
-test('a store that is full is asked again', async () => {
-  const failures = [
-    { message: 'no space left on device', code: 'ENOSPC' },
-    { message: 'could not extend file', code: '53100' },
-    { message: 'Disk full', code: 'ER_DISK_FULL' },
+test('the wait counts from the first refusal, so a later outage does not extend it', async () => {
+  const retry = retryFor(60_000);
+  const store = new ScriptedStore();
+  store.answers.acquire = [{ granted: false }];
+  assert.equal(await tryAcquire(store, 'import'), null);
+  await clock.advance(60_001);
+  assert.equal(retry.remaining, 0);
+});
+
+test('overload, failover and full disks are transient; wrong settings are not', () => {
+  const transient = [
+    ...['ENOSPC', '53100', '40P01', 'ER_DISK_FULL', 'ER_LOCK_DEADLOCK'].map((code) => ({ code })),
+    ...[429, 500, 503].map((httpStatusCode) => ({ $metadata: { httpStatusCode } })),
+    { name: 'ProvisionedThroughputExceededException' },
+    { name: 'MongoServerError', code: 10107 },
+    { name: 'EtcdError', status: 14 },
+    { message: 'BUSY Redis is busy running a script' },
     { message: 'MISCONF Redis is configured to save RDB snapshots, but is unable to persist' },
     { message: 'etcdserver: mvcc: database space exceeded' },
     { message: 'SERVER_ERROR out of memory storing object' },
   ];
-  for (const { message, code } of failures) {
-    let attempts = 0;
-    const cause = Object.assign(new Error(message), { code });
-    const attempt = async () => {
-      attempts += 1;
-      if (attempts === 1) throw new UnusableStore('full', { cause });
-    };
-    await new StoreRetry(60_000, signal, () => {}).run(attempt, () => false);
-    assert.equal(attempts, 2, message);
-  }
+  for (const cause of transient) assert.ok(isTransient({ cause }), JSON.stringify(cause));
+  const circular = new Error('its own cause');
+  circular.cause = { cause: circular };
+  const permanent = [
+    ...['ENOENT', '28P01', 'ER_BAD_DB_ERROR', 'CERT_HAS_EXPIRED'].map((code) => ({ code })),
+    { name: 'ResourceNotFoundException', $metadata: { httpStatusCode: 400 } },
+    { name: 'MongoServerError', code: 18 },
+    { name: 'EtcdError', status: 16 },
+    circular,
+  ];
+  assert.deepEqual(permanent.filter(isTransient), []);
 });

@@ -7,6 +7,7 @@ import { ProcessTree } from '../../../../src/cli/process/tree.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
 
 const clock = useFakeClock();
+const skip = process.platform !== 'linux' && 'it needs /proc';
 
 test('SIGKILL comes in time, even if processes go on starting others', async (t) => {
   const sent: [signal: unknown, at: number][] = [];
@@ -29,7 +30,7 @@ test('SIGKILL comes in time, even if processes go on starting others', async (t)
   assert.ok(killed - start <= 200 + 2 * 50, `SIGKILL after ${killed - start} ms`);
 });
 
-test('known processes are killed before the others are listed', async (t) => {
+test('known processes are killed before the others are listed', { skip }, async (t) => {
   const child = spawn('sleep', ['60']);
   t.after(() => child.kill('SIGKILL'));
   const { pid = 0 } = child;

@@ -1,0 +1,109 @@
+/**
+ * Stops the command if dlock dies: by SIGKILL, for lack of memory, or in a crash.
+ *
+ * The watchdog is a shell that reads orders from a pipe, which the system closes when dlock dies. Only then does it
+ * start a second dlock, which carries out the last order. A second Node.js for the whole run would double the memory.
+ *
+ * It does not notice a dlock that is only suspended.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { lockNamed } from '../../base/names.js';
+import type { Messages } from '../output/messages.js';
+import { startOf } from './list.js';
+import { ProcessTree } from './tree.js';
+
+/** The first argument of the second dlock. It is not for users. */
+export const watchdogArgument = '--internal-watchdog';
+
+/** Which processes to stop, and when. */
+interface Order {
+  /** The lock, as messages name it. */
+  readonly lock: string;
+  /** See {@link ProcessTree}. Finds the command even if dlock dies before it has sent the pid. */
+  readonly mark: string;
+  readonly pid?: number;
+  readonly started?: string | undefined;
+  /** The longest time between SIGTERM and SIGKILL, in milliseconds. */
+  readonly grace: number;
+  /** The latest time for SIGKILL, by the wall clock, which both processes share. If it is set back, `grace` holds. */
+  readonly killAt: number;
+}
+
+/**
+ * The paths are in variables, so that `pkill -9 -f dlock` does not match the watchdog. If the second dlock fails,
+ * perhaps because a deployment has removed its files, the shell kills at least the command itself.
+ */
+const script = `trap '' HUP INT QUIT TERM
+while read -r line; do pid=\${line%% *} order=\${line#* }; done
+"$WATCHDOG_RUNTIME" "$WATCHDOG_PROGRAM" ${watchdogArgument} "$order" || { [ -n "\${pid#-}" ] && kill -KILL "$pid"; }`;
+
+export class Watchdog {
+  #order: Order;
+  #process: ChildProcess | undefined;
+  readonly #onError: (error: Error) => void;
+
+  /** @param onError is called if the watchdog cannot be started, as in a container without a shell. */
+  constructor(name: string, mark: string, onError: (error: Error) => void) {
+    this.#order = { lock: lockNamed(name), mark, grace: 0, killAt: 0 };
+    this.#onError = onError;
+    this.#start();
+  }
+
+  /** Names the process of the command. */
+  watch(pid: number): void {
+    this.#send({ pid, started: startOf(pid) });
+  }
+
+  /** The command gets `grace` milliseconds to end, but must be killed within `timeLeft` milliseconds from now. */
+  setDeadline(timeLeft: number, grace: number): void {
+    this.#send({ grace, killAt: Date.now() + timeLeft });
+  }
+
+  /** Ends the watchdog, and leaves all other processes running. */
+  end(): void {
+    if (this.#process?.pid) this.#process.removeAllListeners('exit').kill('SIGKILL');
+  }
+
+  #start(): void {
+    this.#process = spawn('/bin/sh', ['-c', script], {
+      // In a process group of its own, it survives a SIGKILL to dlock's group, which descendants may have left.
+      detached: true,
+      stdio: ['pipe', 'ignore', 'inherit'],
+      env: {
+        ...process.env,
+        WATCHDOG_RUNTIME: process.execPath,
+        WATCHDOG_PROGRAM: process.argv[1],
+      },
+    });
+    this.#process.on('error', this.#onError);
+    this.#process.once('exit', (_code, signal) => signal && this.#start());
+    // A write fails if the watchdog was killed. Its replacement gets the whole order.
+    this.#process.stdin?.on('error', () => {});
+    this.#send({});
+  }
+
+  #send(changes: Partial<Order>): void {
+    this.#order = { ...this.#order, ...changes };
+    this.#process?.stdin?.write(`${this.#order.pid ?? '-'} ${JSON.stringify(this.#order)}\n`);
+  }
+}
+
+/** The work of the second dlock. The lock stays taken until its ttl has passed. */
+export async function stopOrphans(order: string, messages: Messages): Promise<void> {
+  const { lock, mark, pid, started, grace, killAt }: Order = JSON.parse(order);
+  const tell = (text: string) => messages.write('error', `${lock}: ${text}`);
+  tell('dlock has died; stopping the command');
+  const root = pid ? { pid, isRunning: () => exists(pid) && startOf(pid) === started } : undefined;
+  const tree = new ProcessTree(root, mark);
+  await tree.stop(Math.min(grace, killAt - Date.now()));
+  for (const warning of tree.warnings) tell(warning);
+  await messages.flushed();
+}
+
+function exists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'ESRCH';
+  }
+}
