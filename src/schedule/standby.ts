@@ -4,6 +4,7 @@ import { isEcho } from '../api/lead.js';
 import { doneMark, runOnce } from '../api/once.js';
 import type { Run } from '../api/run.js';
 import { onAbort } from '../base/abort.js';
+import { Alarm } from '../base/alarm.js';
 import { clock } from '../base/clock.js';
 import { asyncDispose } from '../base/dispose.js';
 import { LeaseLostError, reasonOf } from '../base/errors.js';
@@ -13,7 +14,7 @@ import type { LockRequest } from '../lease/request.js';
 import { dropListeners } from '../lease/signals.js';
 import { sleepUnlessAborted } from '../waiting/sleep.js';
 import type { Plan } from './plan.js';
-import { missed, type RunOutcome, report } from './report.js';
+import { missed, type RunOutcome, report, reportError } from './report.js';
 import type { Slot } from './timetable.js';
 
 /** A finished run is remembered for at least this many milliseconds, for servers whose clocks are behind. */
@@ -124,6 +125,7 @@ export class Standby {
       if (lease.isWatched || !lease.held) lease.signal.throwIfAborted();
       progress.succeeded = true;
     };
+    const overrun = this.#watchForOverrun();
     try {
       const result = await runOnce(lease, this.#mark(), work, { ...terms, signal: this.#stop });
       if (result.ran) {
@@ -143,7 +145,22 @@ export class Standby {
       const isLost =
         loss instanceof LeaseLostError && loss.lock === name && loss.reason !== 'max-hold';
       return { outcome: isLost ? 'lost' : 'failed', error: isInterrupted ? loss : error };
+    } finally {
+      overrun.cancel();
     }
+  }
+
+  /** Reports a body that has cost a whole run. If it hangs, no outcome ever will. */
+  #watchForOverrun(): Alarm {
+    const plan = this.#plan;
+    const next = plan.timetable.slotAt(this.slot.end);
+    const why = `the run of ${this.slot.period} has not ended`;
+    const alarm = new Alarm(
+      () => reportError(plan, missed(plan, next, why), next.period),
+      'awaited',
+    );
+    alarm.setIn(next.end - clock.wall());
+    return alarm;
   }
 
   /** Records a run that succeeded, without the lock. Tries until the next run is due, or the job is stopped. */

@@ -4,8 +4,9 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate } from 'node:timers/promises';
 import * as dlock from '../../src/index.js';
+import { schedule } from '../../src/schedule/index.js';
 import { MemoryStore } from '../../src/stores/memory/index.js';
 
 const root = new URL('../../', import.meta.url);
@@ -20,7 +21,10 @@ const store = new MemoryStore();
 const ticket = { name: 'x', token: '0'.repeat(32), ttl: 1 };
 
 /** The options of each function. The compiler checks that none is missing. */
-const calls: Record<FunctionName, (options: object) => unknown> = {
+const calls: Record<
+  Exclude<FunctionName, 'subscribe' | 'followFakeTimers'> | 'schedule',
+  (options: object) => unknown
+> = {
   acquire: (options) => dlock.acquire(store, 'x', options),
   acquireAll: (options) => dlock.acquireAll(store, ['x'], options),
   adopt: (options) => dlock.adopt(store, ticket, options),
@@ -28,7 +32,7 @@ const calls: Record<FunctionName, (options: object) => unknown> = {
   locked: (options) => dlock.locked(store, 'x', () => {}, options),
   once: (options) => dlock.once(store, 'x', 'p', () => {}, options),
   settled: (options) => dlock.settled(store, options),
-  subscribe: () => Promise.reject(new TypeError('it takes no options')),
+  schedule: (options) => schedule(store, 'x', '@daily', () => {}, options),
   tryAcquire: (options) => dlock.tryAcquire(store, 'x', options),
   tryAcquireAll: (options) => dlock.tryAcquireAll(store, ['x'], options),
 };
@@ -42,7 +46,6 @@ function optionsShown(name: string): Record<string, string | undefined> {
 }
 
 for (const [name, call] of Object.entries(calls)) {
-  if (name === 'subscribe') continue;
   test(`docs/api.md has ${name} with all of its options`, async () => {
     const refused = async () => call({ nonsense: 1 });
     await assert.rejects(refused, ({ message }: Error) => {
@@ -65,7 +68,7 @@ test('the default of wait is the one in docs/api.md', async () => {
       () => '0',
       () => 'Infinity',
     );
-    await sleep(50);
+    await setImmediate();
     abort.abort();
     assert.equal(optionsShown(name).wait, await waited, name);
   }
@@ -90,7 +93,7 @@ test('the defaults in docs/api.md are those of the doc comments', () => {
     const shown = `${option}: ${value.replaceAll('`', '')}`;
     assert.ok(value && told.some((each) => each.startsWith(shown)), `${shown}, not ${told}`);
   }
-  const signatures = Object.keys(calls).filter((name) => name !== 'subscribe');
+  const signatures = Object.keys(calls);
   for (const { renew, minHold, limit, retain } of signatures.map(optionsShown)) {
     const values = [renew ?? 'true', minHold ?? '0', limit ?? '1', retain ?? '86_400_000'];
     assert.deepEqual(values, ['true', '0', '1', '86_400_000']);

@@ -18,6 +18,7 @@ import {
 import { acquire, adopt, once, tryAcquire } from 'dlock-js';
 import { MemoryStore } from 'dlock-js/memory';
 import { instrument } from 'dlock-js/opentelemetry';
+import { schedule } from 'dlock-js/schedule';
 import { useFakeClock } from '../support/fake-clock.js';
 import { cut, ScriptedStore } from '../support/scripted-store.js';
 
@@ -104,6 +105,14 @@ describe('metrics', () => {
       'dlock.losses import max_hold': 0,
       'dlock.losses import not_ours': 1,
     });
+  });
+
+  test('count scheduled runs by their outcome', async () => {
+    start();
+    await using _ = schedule(new MemoryStore(), 'import', '* * * * *', () => {});
+    await clock.advance(120_000);
+    const all = await recorded();
+    assert.deepEqual([all['dlock.runs import ran'], all['dlock.runs import missed']], [2, 0]);
   });
 
   test('report 0 losses before the first one', async () => {

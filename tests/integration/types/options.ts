@@ -25,6 +25,8 @@ export async function maybe(store: LockStore, ms: number | undefined, signal?: A
   const lease: LeaseOptions = { ttl: ms, renew: undefined, minHold: ms, signal };
   const waiting: AcquireOptions = { ...lease, wait: ms };
   const retaining: OnceOptions = { ...waiting, retain: ms };
+  [lease.ttl, lease.maxHold, waiting.wait, retaining.retain] satisfies (number | undefined)[];
+  await once(store, 'a', 'b', () => {}, { ttl: '30s', wait: '1m', retain: '7d' });
   await tryAcquire(store, 'import', lease);
   const held = await acquire(store, 'import', waiting);
   await held.extend(ms);

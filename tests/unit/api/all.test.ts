@@ -1,4 +1,5 @@
 /** `acquireAll` and `tryAcquireAll` take all locks or none. `Leases` combines their leases. */
+
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
@@ -12,6 +13,7 @@ import type { LockStore } from '../../../src/store.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { altered, thief } from '../../../src/testing/fixture.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';
+import { collectGarbage } from '../../support/gc.js';
 import { cut, never } from '../../support/scripted-store.js';
 import { rememberWarnings } from '../../support/warnings.js';
 
@@ -531,10 +533,9 @@ describe('Leases that the program drops', () => {
     return keep(leases);
   }
 
-  async function collectGarbage(): Promise<void> {
-    assert.ok(globalThis.gc, 'run with --expose-gc');
+  async function collectAll(): Promise<void> {
     for (let round = 0; round < 8; round++) {
-      globalThis.gc();
+      collectGarbage();
       await settled();
     }
   }
@@ -542,7 +543,7 @@ describe('Leases that the program drops', () => {
   /** Waits for one renewal, collects garbage, and returns which leases are still renewed after that. */
   async function extendedOnceCollected(): Promise<string[]> {
     await clock.advance(10_001);
-    await collectGarbage();
+    await collectAll();
     requests = [];
     await clock.advance(30_000);
     return [...new Set(requested('extend'))].sort();

@@ -93,7 +93,7 @@ test('adopt rejects a ttl that acquire would reject', async () => {
   for (const ttl of [Infinity, NaN, 0, -1, 1.5]) {
     await assertRefused(adopt(store, ticket, { ttl }), RangeError, new RegExp(`not ${ttl}`));
   }
-  await assertRefused(adopt(store, ticket, { ttl: '5s' as never }), TypeError, /"5s"/);
+  await assertRefused(adopt(store, ticket, { ttl: '5' }), TypeError, /"5"/);
   const lease = await adopt(store, ticket, { ttl: 60_000 });
   assert.equal(store.requests[0]?.ttl, 20_000, 'never more than the ticket’s');
   await lease?.release();

@@ -1,13 +1,16 @@
-/** `once` remembers a finished period for as long as `retain` said when it ran, whoever asks later. */
+/** `once`: the record of a period, and its two leases. */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { once } from '../../../src/api/once.js';
 import { settled } from '../../../src/api/settled.js';
-import type { OnceOptions } from '../../../src/index.js';
+import type { Lease, OnceOptions, Run } from '../../../src/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { altered } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';
+import { never } from '../../support/scripted-store.js';
+import { rememberWarnings } from '../../support/warnings.js';
 
+const warnings = rememberWarnings();
 const clock = useFakeClock();
 let store: MemoryStore;
 beforeEach(() => {
@@ -130,4 +133,48 @@ test('a period is recorded as done although the store fails for a moment when th
   };
   assert.deepEqual(await clock.passing(once(failing, 'hook', 'id', body)), ran);
   assert.deepEqual(await run(), done);
+});
+
+for (const [index, which] of ['the lock', 'the period'].entries()) {
+  test(`if ${which} of a hung body is freed, its signal aborts, and another caller can run it`, async (t) => {
+    const { mock } = t.mock.method(store, 'acquire');
+    let hung: Lease | undefined;
+    void once(store, 'hook', 'id', (lease) => {
+      hung = lease;
+      return never;
+    });
+    await clock.advance(0);
+    const [name = '', token = ''] = mock.calls[index]?.arguments ?? [];
+    await store.release(name, token);
+    await clock.advance(10_000);
+    assert.equal(hung?.signal.reason?.reason, 'not-ours');
+    await clock.advance(30_000);
+    assert.deepEqual(await clock.passing(run()), ran);
+  });
+}
+
+test('a period that looks like a schedule, or outlasts the default `retain`, causes one warning', async () => {
+  const suspicious = ['1h', '0 * * * *', '0 9 * * MON-FRI', '@daily', '2026-12', '2026-W07'];
+  for (const period of [...suspicious, '1h', '0', '481516d', '2026-12-25', '2026 12 25 05 00']) {
+    await once(store, 'hook', period, () => {});
+  }
+  await once(store, 'hook', '2026-11', () => {}, { retain: '32d' });
+  await clock.advance(0);
+  assert.deepEqual(
+    warnings.map(({ message }) => message.split('"')[1]),
+    suspicious,
+  );
+});
+
+test('without transactions in the store, `run` is refused before any request, or else before any query', async () => {
+  const expected = /^TypeError: The store of lock "hook" must have `record`/;
+  const asked = () => assert.fail('there was a request');
+  const silent = altered(store, { acquire: asked, release: asked });
+  await assert.rejects(
+    once(silent, 'hook', 'id', (_, run) => run.recordIn(asked)),
+    expected,
+  );
+  const hidden = (...given: [unknown, Run]) => given[1].recordIn(asked);
+  await assert.rejects(once(store, 'hook', 'id', hidden), expected);
+  assert.deepEqual(await run(), ran);
 });

@@ -153,7 +153,7 @@ describe('settled', () => {
   test('rejects invalid arguments', async () => {
     const wrong: [unknown, RegExp][] = [
       [{ wait: -1 }, /RangeError: wait of settled must be at least 0, not -1/],
-      [{ wait: '1s' }, /TypeError: wait of settled must be a number of milliseconds, not "1s"/],
+      [{ wait: '1' }, /TypeError: wait of settled must be a number of milliseconds, .* not "1"/],
       [{ timeout: 1 }, /TypeError: Unknown option "timeout" of settled: it takes wait/],
     ];
     for (const [options, message] of wrong) {

@@ -33,6 +33,20 @@ test('small differences between the clocks count as a suspension only if they la
   assert.ok(Math.abs(moment - now() - 990) <= 1.5);
 });
 
+test('a pause between the readings of the two clocks is not a suspension', (t) => {
+  const lead = now() - clock.monotonic();
+  for (const method of ['monotonic', 'wall', 'monotonic'] as const) {
+    const time = clock[method]();
+    const readAndPause = () => {
+      clock.block(50);
+      return time;
+    };
+    t.mock.method(clock, method, readAndPause, { times: 1 });
+    now();
+    assert.equal(now() - clock.monotonic(), lead);
+  }
+});
+
 test('an alarm fires once, can be moved, and can be cancelled', async () => {
   let rings = 0;
   const alarm = new Alarm(() => {

@@ -1,15 +1,19 @@
 /** Requests, events and abort listeners see the AsyncLocalStorage values of their own caller only. */
+
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { describe, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
 import { locked } from '../../../src/api/locked.js';
+import { pause, useClock } from '../../../src/base/clock.js';
 import type { LockStore } from '../../../src/store.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { altered, eventually } from '../../../src/testing/fixture.js';
-import { settled } from '../../support/fake-clock.js';
+import { settled, useFakeClock } from '../../support/fake-clock.js';
+import { collectGarbage } from '../../support/gc.js';
 
+const clock = useFakeClock();
 const requests = new AsyncLocalStorage<string>();
 
 interface Request {
@@ -45,10 +49,11 @@ describe('the async context of a caller', () => {
         callers.set(lease.token, name);
         const isRenewal = ({ operation, token }: Request) =>
           operation === 'extend' && token === lease.token;
-        await eventually('it is renewed', () => seen.some(isRenewal));
+        await pause(600);
+        assert.ok(seen.some(isRenewal));
         await lease.release();
       });
-    await Promise.all(['A', 'B', 'C'].map(caller));
+    await clock.passing(Promise.all(['A', 'B', 'C'].map(caller)));
     assert.equal(callers.size, 3);
     for (const { token, context } of seen) {
       // A refused attempt has a token of its own.
@@ -77,9 +82,9 @@ describe('the async context of a caller', () => {
         });
       const leases = [await take('A'), await take('B')];
       const renewed = (count: number) => () => heard.length >= count;
-      await eventually('both are renewed', renewed(6));
+      await clock.eventually('both are renewed', renewed(6));
       for (const { name, token } of leases) await store.release(name, token);
-      await eventually('both are lost', () => requests.run('C', () => aborted.size === 2));
+      await clock.eventually('both are lost', () => requests.run('C', () => aborted.size === 2));
       assert.deepEqual(
         [...aborted],
         [...aborted.keys()].map((name) => [name, name]),
@@ -105,16 +110,13 @@ describe('the async context of a caller', () => {
       });
       return lease;
     });
-    requests.run('B', () => {
-      // No timer fires meanwhile.
-      while (lease.held);
-    });
-    await eventually('it is lost', () => heard !== 'nobody');
+    clock.block(300);
+    requests.run('B', () => assert.throws(() => lease.assertHeld()));
     assert.equal(heard, 'A');
   });
 
   test('is not kept in memory by objects that callers share', async () => {
-    assert.ok(globalThis.gc, 'run with --expose-gc');
+    useClock(); // only real timers keep a context
     const storage = new AsyncLocalStorage<object>();
     const store = new MemoryStore();
     const holder = await acquire(store, 'import');
@@ -138,7 +140,7 @@ describe('the async context of a caller', () => {
     });
     const forever = (await others[0]) as Awaited<ReturnType<typeof acquire>>;
     await eventually('the values are collected', async () => {
-      globalThis.gc?.();
+      collectGarbage();
       await settled();
       return refused.deref() === undefined && served.deref() === undefined;
     });

@@ -330,7 +330,7 @@ test('subscribe rejects an unknown event, and a listener that is not a function'
   const listen = () => {};
   assert.throws(() => subscribe('grant' as 'granted', listen), {
     name: 'TypeError',
-    message: /^The event of subscribe must be one of granted, .*, store-error, not "grant"$/,
+    message: /^The event of subscribe must be one of granted, .*, not "grant"$/,
   });
   assert.throws(() => subscribe('granted', {} as typeof listen), {
     name: 'TypeError',

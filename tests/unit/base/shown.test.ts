@@ -26,3 +26,9 @@ test('a long text with many colons and slashes is shown at once', () => {
   // A search for a password in all of it would take minutes.
   assert.equal(shown('://'.repeat(1_000_000)).length, 102);
 });
+
+test('an object is shown by its class or its keys, never by its values', () => {
+  assert.equal(shown(new Map()), 'an instance of Map');
+  assert.equal(shown({ password: 'secret' }), 'an object with "password"');
+  assert.match(shown(Promise.resolve()), /await missing/);
+});

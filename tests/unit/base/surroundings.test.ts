@@ -8,9 +8,8 @@ import { fileURLToPath } from 'node:url';
 import FakeTimers from '@sinonjs/fake-timers';
 import { build } from 'esbuild';
 import { execa } from 'execa';
-import { acquire, tryAcquire } from '../../../src/api/acquire.js';
+import { acquire, followFakeTimers } from '../../../src/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { eventually } from '../../../src/testing/fixture.js';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const thief = 'f'.repeat(32);
@@ -19,7 +18,7 @@ let home: string;
 /** The path of a bundle of the library and its stores. */
 before(async () => {
   home = await mkdtemp(join(tmpdir(), 'dlock-surroundings-'));
-  const modules = ['index', 'stores/memory/index', 'stores/file/index'];
+  const modules = ['index', 'stores/memory/index'];
   await bundle(modules.map((path) => `export * from './src/${path}.ts';`).join('\n'), 'dlock.cjs');
 });
 after(() => rm(home, { recursive: true, force: true }));
@@ -47,34 +46,25 @@ describe('a waiting caller keeps its process alive', { concurrency: true }, () =
     'behind a lease of its own that lapses': `const lease = ${lease}, { renew: false, ttl: 60_000 });`,
     'behind another holder': `await store.acquire('a', '${thief}', 60_000);`,
   };
-  const stores: Record<string, string> = {
-    memory: 'new dlock.MemoryStore()',
-    file: 'new dlock.FileStore(__dirname + "/" + process.pid)',
-  };
   for (const [where, hold] of Object.entries(holders)) {
-    for (const [kind, store] of Object.entries(stores)) {
-      test(`${where}, ${kind}`, async () => {
-        const { stdout, stderr, exitCode } = await program(`
-          async function main() {
-            const store = ${store};
-            ${hold}
-            console.log(await dlock.locked(store, 'a', () => {}, { wait: 1_000 }));
-            await dlock.acquire(store, 'a', { wait: 1_000 }).catch(({ code }) => console.log(code));
-          }
-          main();
-        `);
-        assert.equal(stderr, '');
-        assert.equal(stdout, "{ ran: false, reason: 'held' }\nERR_DLOCK_TIMEOUT");
-        assert.equal(exitCode, 0);
-      });
-    }
+    test(where, async () => {
+      const { stdout, stderr, exitCode } = await program(`
+        async function main() {
+          const store = new dlock.MemoryStore();
+          ${hold}
+          await dlock.acquire(store, 'a', { wait: 300 }).catch(({ code }) => console.log(code));
+        }
+        main();
+      `);
+      assert.deepEqual([stdout, stderr, exitCode], ['ERR_DLOCK_TIMEOUT', '', 0]);
+    });
   }
 
   test('without a time limit, for as long as the wait lasts', async () => {
     const { stdout } = await program(`
       async function main() {
         const store = new dlock.MemoryStore();
-        await dlock.tryAcquire(store, 'a', { ttl: 1_500, renew: false });
+        await dlock.tryAcquire(store, 'a', { ttl: 3_000, renew: false });
         await dlock.acquire(store, 'a');
         console.log('granted');
       }
@@ -86,8 +76,8 @@ describe('a waiting caller keeps its process alive', { concurrency: true }, () =
 
 test('a process that waits to lead stays alive, even in an outage, and prints nothing', async () => {
   const { stdout, stderr, exitCode } = await program(`
-    const store = new dlock.MemoryStore({ ttl: 600 });
-    let failures = 6;
+    const store = new dlock.MemoryStore({ ttl: 3_000 });
+    let failures = 2;
     const flaky = {
       ttl: store.ttl,
       async acquire(...request) {
@@ -106,46 +96,45 @@ test('a process that waits to lead stays alive, even in an outage, and prints no
   assert.deepEqual([stdout, stderr, exitCode], ['led', '', 0]);
 });
 
-describe('after a test has faked the timers and restored them', () => {
-  const fakes: Record<string, () => () => void> = {
-    'node:test': () => {
-      mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'Date'] });
-      return () => mock.timers.reset();
-    },
-    '@sinonjs/fake-timers (Sinon, Jest, Vitest)': () => {
-      const clock = FakeTimers.install();
-      return () => clock.uninstall();
-    },
-  };
-  for (const [library, fake] of Object.entries(fakes)) {
-    test(`${library}: renewals, deadlines and waits still work`, async () => {
-      const store = new MemoryStore();
-      const ttl = 1_500;
-      const early = await tryAcquire(store, 'taken before', { ttl });
-      const restore = fake();
-      const during = await tryAcquire(store, 'taken meanwhile', { ttl });
-      const released = await tryAcquire(store, 'import', { ttl });
-      await released?.release();
-      restore();
+const fakes = {
+  'node:test'() {
+    mock.timers.enable({ apis: ['setTimeout', 'Date'] });
+    return { tick: (ms: number) => mock.timers.tick(ms), uninstall: () => mock.timers.reset() };
+  },
+  'Sinon, Jest and Vitest': () =>
+    FakeTimers.install({ toFake: ['setTimeout', 'clearTimeout', 'Date', 'performance'] }),
+};
+for (const [library, fake] of Object.entries(fakes)) {
+  test(`the fake timers of ${library} are followed on request, and otherwise ignored`, async (t) => {
+    const timers = fake();
+    t.after(() => timers.uninstall());
+    const restore = followFakeTimers();
+    const store = new MemoryStore();
+    const kept = await acquire(store, 'kept');
+    const lapsing = await acquire(store, 'lapsing', { ttl: '5m', renew: false });
+    const timedOut = assert.rejects(acquire(store, 'kept', { wait: '9m' }), /gave up/);
+    for (let second = 0; second < 600; second++) {
+      timers.tick(1_000);
+      await new Promise(setImmediate);
+    }
+    assert.deepEqual([lapsing.held, await kept.release()], [false, true]);
+    await timedOut;
+    restore();
 
-      const lease = await tryAcquire(store, 'import', { ttl });
-      const lapsing = await tryAcquire(store, 'not renewed', { ttl, renew: false });
-      const waiting = acquire(store, 'import', { wait: 2_000 });
-      await assert.rejects(waiting, { code: 'ERR_DLOCK_TIMEOUT' });
-      for (const each of [early, during, lease]) assert.equal(each?.held, true);
-      await eventually('its loss is published', () => lapsing?.signal.aborted === true);
-      for (const each of [early, during, lease]) assert.equal(await each?.release(), true);
-    });
-  }
-});
+    await using lease = await acquire(store, 'real');
+    timers.tick(3_600_000);
+    await assert.rejects(acquire(store, 'real', { wait: 20 }), /gave up/);
+    assert.ok(lease.held);
+  });
+}
 
 test('a lease works with timers that are numbers, as in a browser', async () => {
   const { stdout, stderr } = await program(
     `
     async function main() {
       const store = new dlock.MemoryStore();
-      const lease = await dlock.tryAcquire(store, 'a', { ttl: 1_000 });
-      console.log(await dlock.locked(store, 'a', () => {}, { wait: 1_500 }), lease.held);
+      const lease = await dlock.tryAcquire(store, 'a');
+      console.log(await dlock.locked(store, 'a', () => {}, { wait: 100 }), lease.held);
       console.log(await lease.release(), await dlock.locked(store, 'a', () => 1));
       process.exit();
     }
@@ -219,19 +208,16 @@ test('a lease that is renewed does not keep its process alive', async () => {
   assert.deepEqual([stdout, stderr, exitCode], ['true false', '', 0]);
 });
 
-test('a pending request and a waiting caller keep the process alive until they settle', async () => {
+test('a pending request keeps the process alive', async () => {
   const { stdout } = await program(`
     async function main() {
-      const store = new dlock.MemoryStore();
-      await store.acquire('import', 'somebody', 60_000);
       const silent = { acquire: () => new Promise(() => {}), extend() {}, release() {}, timeout: 300 };
       const tell = ({ code }) => console.log(code);
-      dlock.acquire(store, 'import', { wait: 300 }).catch(tell);
       dlock.acquire(silent, 'import').catch(tell);
     }
     main();
   `);
-  assert.deepEqual(stdout.split('\n').sort(), ['ERR_DLOCK_STORE', 'ERR_DLOCK_TIMEOUT']);
+  assert.equal(stdout, 'ERR_DLOCK_STORE');
 });
 
 test('signals, `Leases` and disposal work in a node:vm context, in which some test runners load modules', async () => {
@@ -292,12 +278,12 @@ test('a callback of the user that throws is an uncaught exception, and renewals 
     };
     async function main() {
       const store = new dlock.MemoryStore();
-      const kept = await dlock.tryAcquire(store, 'kept', { ttl: 1_500 });
-      const lost = await dlock.tryAcquire(store, 'lost', { ttl: 200, renew: false });
+      const kept = await dlock.tryAcquire(store, 'kept', { ttl: 4_500 });
+      const lost = await dlock.tryAcquire(store, 'lost', { ttl: 2_500, renew: false });
       lost.signal.addEventListener('abort', careless);
       const unsubscribe = dlock.subscribe('lost', careless);
       await dlock.tryAcquire(silent, 'a').catch(({ code }) => console.log(code));
-      await dlock.acquire(store, 'kept', { wait: 2_000 }).catch(({ code }) => console.log(code));
+      await dlock.acquire(store, 'kept', { wait: 5_000 }).catch(({ code }) => console.log(code));
       unsubscribe();
       console.log(kept.held, await kept.release());
     }

@@ -1,4 +1,5 @@
 /** What happens to a lease that the program drops without releasing it: its signal can keep it in use. */
+
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { tryAcquire } from '../../../src/api/acquire.js';
@@ -6,6 +7,7 @@ import { acquireAll } from '../../../src/api/all.js';
 import { lead } from '../../../src/api/lead.js';
 import type { Lease } from '../../../src/lease/lease.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';
+import { collectGarbage } from '../../support/gc.js';
 import { ScriptedStore } from '../../support/scripted-store.js';
 import { rememberWarnings } from '../../support/warnings.js';
 
@@ -14,7 +16,6 @@ let store: ScriptedStore;
 const warnings = rememberWarnings();
 
 beforeEach(() => {
-  assert.ok(globalThis.gc, 'run with --expose-gc');
   store = new ScriptedStore();
 });
 
@@ -28,9 +29,9 @@ async function take<T>(keep: (lease: Lease) => T): Promise<T> {
 /**
  * Collects garbage. Several turns of the event loop are needed, since reading a WeakRef keeps its target for a turn.
  */
-async function collectGarbage(): Promise<void> {
+async function collectAll(): Promise<void> {
   for (let round = 0; round < 8; round++) {
-    globalThis.gc?.();
+    collectGarbage();
     await settled();
   }
 }
@@ -38,7 +39,7 @@ async function collectGarbage(): Promise<void> {
 /** Waits for one renewal, collects garbage, and returns how many renewals follow. */
 async function renewalsOnceCollected(): Promise<number> {
   await clock.advance(10_001);
-  await collectGarbage();
+  await collectAll();
   const renewals = store.count('extend');
   await clock.advance(100_000);
   return store.count('extend') - renewals;
@@ -86,7 +87,7 @@ describe('the listeners of a signal can be garbage-collected after the lease has
     return lease;
   };
   const assertLetGo = async () => {
-    await collectGarbage();
+    await collectAll();
     assert.equal(heard.deref(), undefined);
   };
 
@@ -145,7 +146,7 @@ describe('a lease is still renewed, and its loss reported', () => {
   /** Asserts that the lease is still renewed, and that `heard` is true once the store reports its loss. */
   async function assertKept(heard: () => boolean): Promise<void> {
     assert.ok((await renewalsOnceCollected()) >= 9);
-    await collectGarbage();
+    await collectAll();
     assert.deepEqual(warnings, []);
     assert.equal(heard(), false);
     store.answers.extend = [false];

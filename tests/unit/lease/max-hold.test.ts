@@ -225,7 +225,7 @@ test('an invalid maxHold is rejected before any request, with a hint at valid va
   for (const value of [0, -1, 1.5, NaN]) {
     await assert.rejects(asked({ maxHold: value }), RangeError, `${value}`);
   }
-  await assert.rejects(asked({ maxHold: '1h' }), TypeError);
+  await assert.rejects(asked({ maxHold: 'long' }), TypeError);
   await assert.rejects(asked({ maxHold: 5_000, minHold: 60_000 }), {
     name: 'RangeError',
     message: 'maxHold of lock "import" must be at least the minHold of 60000 ms, not 5000',

@@ -308,13 +308,14 @@ describe('callers that stop waiting', () => {
 
   test('such a lease is released at once, even with minHold', async () => {
     for (const end of ['time-out', 'abort']) {
-      const signal = AbortSignal.timeout(5);
-      const options = end === 'abort' ? { signal } : { wait: 100 };
+      const controller = new AbortController();
+      const options = end === 'abort' ? { signal: controller.signal } : { wait: 100 };
       store = new ScriptedStore();
       const answer = deferred<Attempt>();
       store.answers.acquire = [answer.promise];
       const waiting = acquire(store, 'import', { minHold: 20_000, ...options }).catch(() => {});
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      await settled();
+      controller.abort();
       await clock.advance(101);
       await waiting;
       answer.resolve(granted);

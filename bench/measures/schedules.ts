@@ -1,0 +1,51 @@
+/** What a thousand schedules cost between their runs. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { settled } from 'dlock-js';
+import { RedisStore } from 'dlock-js/redis';
+import { schedule } from 'dlock-js/schedule';
+import { createClient } from 'redis';
+import { contestants } from '../contestants/index.js';
+import { number } from '../table.js';
+import type { Measure } from './measure.js';
+import { proxied } from './waiters.js';
+
+/** Long enough for each schedule to check the time twice. */
+const seconds = 60;
+
+export const schedules: Measure = {
+  title: 'A thousand schedules in one process',
+  tasks: {},
+  async run({ addresses }) {
+    const contestant = contestants.find(
+      ({ name, server }) => /^dlock/i.test(name) && server === 'redis',
+    );
+    const way = contestant && (await proxied(contestant, addresses));
+    if (!contestant || !way) return []; // not among the chosen contestants
+    await using proxy = way.proxy;
+    const client = createClient({ url: `redis://127.0.0.1:${proxy.port}` });
+    await client.connect();
+    const store = new RedisStore(client);
+    const inHalfAnHour = `${(new Date().getUTCMinutes() + 30) % 60} * * * *`;
+    const jobs = Array.from({ length: 1_000 }, (_, index) =>
+      schedule(store, `job ${index}`, inHalfAnHour, () => {}),
+    );
+    await sleep(store.timeout); // each has checked the store by then
+    await settled(store);
+
+    const [commands, cpu] = [proxy.commands, process.cpuUsage()];
+    await sleep(seconds * 1_000);
+    const { user, system } = process.cpuUsage(cpu);
+    const cells = [number((user + system) / seconds / 10_000), String(proxy.commands - commands)];
+    await Promise.all(jobs.map((job) => job.stop()));
+    await client.close();
+    const text = `Hourly schedules, during ${seconds} s between two runs.`;
+    return [
+      {
+        title: '1,000 schedules',
+        text,
+        columns: ['% of a core', 'requests'],
+        rows: [{ contestant, cells }],
+      },
+    ];
+  },
+};

@@ -1,0 +1,48 @@
+/** Times as text. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { parseDuration } from '../../../src/base/duration.js';
+import { acquire, once, settled } from '../../../src/index.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+import { rememberWarnings } from '../../support/warnings.js';
+
+const clock = useFakeClock();
+const warnings = rememberWarnings();
+
+test('a duration is a number and a unit', () => {
+  const valid = {
+    0: 0,
+    '1.6ms': 2,
+    '.5 Secs': 500,
+    '1M': 6e4,
+    '1.5h': 54e5,
+    '2 days': 1728e5,
+    '1w': 6048e5,
+    '1y': 315576e5,
+  };
+  for (const [text, ms] of Object.entries(valid)) assert.equal(parseDuration(text), ms, text);
+  for (const text of ['', '30', '-1s', '1.s', '1h30m', '1 month', '1e3s', '999999y']) {
+    assert.equal(parseDuration(text), undefined, text);
+  }
+});
+
+test('every time may be text, and 1M causes one warning', async () => {
+  const store = new MemoryStore({ ttl: '1m', timeout: '2s' });
+  assert.deepEqual([store.ttl, store.timeout], [60_000, 2_000]);
+  const lease = await acquire(store, 'a', { ttl: '10s', minHold: '1s', maxHold: '1h' });
+  assert.equal(lease.remaining, 9_898);
+  await lease.extend('20s');
+  assert.equal(lease.remaining, 19_798);
+  await lease.release({ after: '5s' });
+  await assert.rejects(clock.passing(acquire(store, 'a', { wait: '4s' })), /after 4000 ms/);
+  for (const ran of [true, false, true]) {
+    assert.equal((await once(store, 'b', 'p', () => {}, { retain: '1M' })).ran, ran);
+    await clock.advance(31_000);
+  }
+  assert.ok(await settled(store, { wait: '1s' }));
+  assert.deepEqual(
+    warnings.map(({ code }) => code),
+    ['DLOCK_AMBIGUOUS_DURATION'],
+  );
+});
