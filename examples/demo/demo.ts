@@ -8,10 +8,9 @@ import { rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { Hour, killAfter } from './hour.js';
-import { now } from './messages.js';
+import { Hour } from './hour.js';
+import { now, ttl } from './messages.js';
 import { reported, startServer } from './processes.js';
-import { ttl } from './store.js';
 import { paint, Timeline } from './timeline.js';
 import { fencesGrew, neverOverlapped, summarize, wentAsPlanned } from './verdict.js';
 
@@ -19,16 +18,9 @@ const id = randomBytes(4).toString('hex');
 const directory = join(tmpdir(), `dlock-demo-${id}`);
 const url = process.argv[2] ?? pathToFileURL(directory).href;
 const urlWithoutPassword = url.replace(/^([a-z]+:\/\/)?.*@/i, '$1');
-const onMemcached = url.startsWith('memcache:');
+const onMemcached = url.startsWith('memcache');
 
-/** Memcached rounds times up to whole seconds, and the store adds two seconds. */
-const extraTtl = onMemcached ? 3_000 : 0;
-/** How long the servers try to get the lock: long enough for the lock of a killed server to expire. */
-const tryFor = killAfter + ttl + extraTtl + 500;
-const minHold = tryFor + 250;
-const hourLength = minHold + extraTtl + 500;
-
-const servers = [0, 1, 2].map((lane) => startServer(lane, [url, `dlock-demo:${id}:`], giveUp));
+const servers = [0, 1, 2].map((lane) => startServer(lane, [url, `demo-${id}`], giveUp));
 cleanUpAtExit();
 await Promise.all(servers.map((server) => reported(server, 'ready')));
 
@@ -41,10 +33,7 @@ const hours = [
   new Hour(timeline, '05:00', 'all wake at the same time, and one runs the import', ['done']),
   new Hour(timeline, '06:00', 'the same, but that server is killed', ['killed', 'done']),
 ];
-for (const [index, hour] of hours.entries()) {
-  const wake = start + index * hourLength;
-  await hour.run(servers, { wake, until: wake + tryFor, minHold });
-}
+for (const hour of hours) await hour.run(servers);
 timeline.end();
 await drawing;
 for (const server of servers) server.process.kill();
@@ -55,8 +44,7 @@ function conclude(): void {
   console.log();
   for (const hour of hours) console.log(summarize(hour));
   console.log(
-    `       A lock expires ${ttl / 1_000} s after its last renewal` +
-      (onMemcached ? ', on Memcached up to 2 s later.' : '.'),
+    `       The lock expires after its ttl of ${ttl / 1_000} s, and a takeover waits one more.`,
   );
   const checks = [wentAsPlanned(hours), neverOverlapped(hours)];
   if (!onMemcached) checks.push(fencesGrew(hours));

@@ -1,10 +1,10 @@
 /** One hour of the demo: lets the servers work, and records and draws what they report. */
-import { now, type Report, type Shift } from './messages.js';
+import { now, type Report } from './messages.js';
 import { reported, type Server } from './processes.js';
 import type { Timeline } from './timeline.js';
 
 /** How long a server imports before it is killed, in milliseconds. A whole import takes longer. */
-export const killAfter = 500;
+const killAfter = 500;
 
 /** One import, with its start and end in milliseconds of {@link now}. */
 export interface Run {
@@ -41,27 +41,27 @@ export class Hour implements HourRecord {
   }
 
   /** Lets all living servers work through the hour, and resolves when all sleep again. */
-  async run(servers: readonly Server[], shift: Shift): Promise<void> {
-    this.#timeline.heading(shift.wake, `${this.title} ── ${this.story}`);
+  async run(servers: readonly Server[]): Promise<void> {
+    const due = new Date(Math.ceil(Date.now() / 1_000 + 1) * 1_000);
+    const pattern = `${due.getUTCSeconds()} ${due.getUTCMinutes()} * * * *`;
+    this.#timeline.heading(now() + 750, `${this.title} ── ${this.story}`);
     const work = async (server: Server) => {
-      const record = (report: Report) => this.#record(server, report, shift.minHold);
+      const record = (report: Report) => this.#record(server, report);
       server.process.on('message', record);
-      server.process.send(shift);
+      server.process.send(pattern);
       await reported(server, 'asleep');
       server.process.off('message', record);
     };
     await Promise.all(servers.filter((server) => !server.process.killed).map(work));
   }
 
-  #record(server: Server, report: Report, minHold: number): void {
+  #record(server: Server, report: Report): void {
     const { at, type } = report;
     const run = this.runs.find((run) => run.server === server.name);
-    if (type === 'woke') this.#timeline.show(server.lane, at, type);
     if (type === 'refused') this.#refuse(server, at);
     if (type === 'granted') this.#begin(server, at, report.fence);
     if (type === 'done' && run) this.#end(server, run, at, type);
-    // After an import, the lock stays taken until `minHold` is over. The lane shows this.
-    if (type === 'asleep') this.#timeline.show(server.lane, run ? run.begin + minHold : at, type);
+    if (type === 'asleep') this.#timeline.show(server.lane, at, type);
   }
 
   #refuse({ name, lane }: Server, at: number): void {

@@ -1,21 +1,14 @@
 /** The messages between the demo and its servers, and the clock that all of them share. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/**
- * Tells a server to work through one hour. All values are in milliseconds; `wake` and `until` are times of {@link now}.
- */
-export interface Shift {
-  readonly wake: number;
-  /** When servers without the lock stop trying to get it. */
-  readonly until: number;
-  readonly minHold: number;
-}
+/** How long the lock stays taken if its holder dies, in milliseconds. */
+export const ttl = 4_000;
 
 /** A server's report of what has just happened. */
 export type Report = { readonly at: number } & Happening;
 
 export type Happening =
-  | { readonly type: 'ready' | 'woke' | 'refused' | 'done' | 'asleep' }
+  | { readonly type: 'ready' | 'refused' | 'done' | 'asleep' }
   | { readonly type: 'granted'; readonly fence?: number | undefined }
   | { readonly type: 'failed'; readonly message: string };
 

@@ -1,20 +1,19 @@
-/** Draws the timeline: time runs downwards, with a column for each server and a row for each quarter of a second. */
+/** Draws the timeline: time runs downwards, with a column for each server and a row for each half second. */
 import { WriteStream } from 'node:tty';
 import { now, sleepUntil } from './messages.js';
 
-const step = 250;
+const step = 500;
 const width = 80;
 const axisWidth = 6;
 const laneWidth = 25;
 
 /** The cells that show each event, one per row. The last one is repeated until the next event. */
 const cellsOf = {
-  woke: () => ['○ wakes', '│'],
-  refused: () => ['· refused, waits', '· tries again', '·'],
+  refused: () => ['· refused, stands by', '·'],
   granted: (fence: string) => ['█ granted, imports', `█ fence ${fence}`, '█'],
   tookOver: (fence: string) => ['█ takes over', `█ fence ${fence}`, '█'],
   killed: () => ['✗ killed', ' '],
-  done: () => ['✓ done', '░ lock stays taken', '░'],
+  done: () => ['✓ done', '│'],
   asleep: () => ['│'],
 };
 
@@ -22,12 +21,10 @@ const cellsOf = {
 const colours: Record<string, string> = {
   '─': '1',
   '│': '2',
-  '○': '1',
   '·': '33',
   '█': '32',
   '✗': '1;31',
   '✓': '1;32',
-  '░': '2;32',
 };
 
 const inColour =
@@ -55,10 +52,9 @@ export class Timeline {
 
   /** Draws a line across all columns before the row of the time `at`. */
   heading(at: number, text: string): void {
-    this.#headings.set(Math.round((at - this.#origin) / step), text);
+    this.#headings.set(Math.floor((at - this.#origin) / step), text);
   }
 
-  /** @param at may be in the future. */
   show(lane: number, at: number, event: keyof typeof cellsOf, fence: number | string = '–'): void {
     this.#lanes[lane]?.pending.push({ at, cells: cellsOf[event](String(fence)) });
   }

@@ -22,7 +22,7 @@ test('a worker that has lost its lease without noticing cannot overwrite a newer
   assert.equal(await report(), 'first');
 
   const cutOff = altered(one, {
-    ttl: 400,
+    ttl: 3_000,
     extend: async () => {
       throw new Error('disconnected');
     },
@@ -96,8 +96,8 @@ describe('the migrations of a deployment', { concurrency: true }, () => {
     await deploy('1', { orders });
     await using lease = await tryAcquire(new PostgresStore(pool), 'migrations');
     assert.ok(lease);
-    const [message] = await deploy('2', { orders, first }, 2_000);
-    assert.equal(message, 'Another instance still migrates to 2, after 2000 ms');
+    const [message] = await deploy('2', { orders, first }, 4_000);
+    assert.equal(message, 'Another instance still migrates to 2, after 4000 ms');
     const { rowCount } = await pool.query('SELECT * FROM orders');
     assert.equal(rowCount, 0);
   });

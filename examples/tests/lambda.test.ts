@@ -98,7 +98,7 @@ test('each hour is imported once, and a machine that is frozen between two calls
 test('a machine that is frozen in the middle of a call writes nothing after it resumes', async () => {
   const time = '2026-11-24T08:00:00Z';
   const [one, two] = await Promise.all([startMachine(), startMachine()]);
-  const frozen = one.call(time, 4_000);
+  const frozen = one.call(time, 7_000);
   await ordersRequested();
   one.freeze();
   answer = 'by the second';

@@ -10,16 +10,15 @@ import { twoStores } from './two-stores.js';
 
 test('two servers together do not exceed the rate limit', async () => {
   const stores = twoStores();
+  const start = performance.now();
   const begun: number[] = [];
   const call = async () => void begun.push(performance.now());
   const rate = { calls: 2, within: 1_000 };
   await Promise.all(
     [0, 1, 2, 3, 4].map((index) => callPartner(stores[index % 2] as FileStore, call, rate)),
   );
-  for (const [index, third] of begun.slice(2).entries()) {
-    // The lock is held for a second from when it was granted, and a call may start some time after that.
-    const between = third - (begun[index] ?? NaN);
-    assert.ok(between > 500, `three calls within ${between} ms`);
+  for (const [index, time] of begun.entries()) {
+    assert.ok(time - start > Math.floor(index / 2) * 990, `call ${index} after ${time - start} ms`);
   }
 });
 

@@ -45,7 +45,7 @@ test('a worker that has lost its lease without noticing cannot write, and its tr
   assert.equal(await report(), 'first');
 
   const cutOff = altered(store, {
-    ttl: 400,
+    ttl: 3_000,
     extend: async () => {
       throw new Error('disconnected');
     },

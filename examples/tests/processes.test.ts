@@ -1,5 +1,6 @@
 /** The examples that run as programs. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
 import { execa } from 'execa';
 import { tryAcquire } from '../../src/api/acquire.js';
@@ -68,4 +69,15 @@ test('one of two consumers leads; after SIGTERM, the other one continues where i
     all,
     all.map((_, index) => index + 1),
   );
+});
+
+test('the hourly import gets its scheduled time, and ends on SIGTERM', async () => {
+  const program = compile(new URL('../hourly-import.ts', import.meta.url));
+  const server = execa('node', [program, '* * * * * *'], {
+    env: { DLOCK_STORE: 'memory:' },
+    forceKillAfterDelay: false,
+  });
+  await once(server.stdout, 'data');
+  server.kill('SIGTERM');
+  assert.match((await server).stdout, /^importing \S+\.000Z$/m);
 });

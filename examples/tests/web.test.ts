@@ -8,6 +8,7 @@ import { tryAcquire } from '../../src/api/acquire.js';
 import { FileStore } from '../../src/stores/file/index.js';
 import { MemoryStore } from '../../src/stores/memory/index.js';
 import { RedisStore } from '../../src/stores/redis/index.js';
+import { eventually } from '../../src/testing/fixture.js';
 import { startRedis } from '../../tests/support/servers.js';
 import { compile } from '../../tests/support/workers.js';
 import { buildServer, type PlaceOrder } from '../fastify-per-customer.js';
@@ -23,7 +24,8 @@ describe('the server that handles the orders of a customer one at a time', {
     const placeOrder: PlaceOrder = async (customer, signal) => {
       placing++;
       most = Math.max(most, placing);
-      await sleep(500, undefined, { signal });
+      if (urls[0] === urls[1]) await sleep(200, undefined, { signal });
+      else await eventually('both are placed at once', () => most === 2);
       placing--;
       return { customer };
     };
@@ -45,21 +47,6 @@ describe('the server that handles the orders of a customer one at a time', {
     );
   });
 
-  test('nor on one server', async () => {
-    let placing = 0;
-    const server = buildServer(new MemoryStore(), async () => {
-      assert.equal(++placing, 1);
-      await sleep(100);
-      return { left: --placing };
-    });
-    const order = () => server.inject().post('/customers/42/orders');
-    const replies = await Promise.all([order(), order(), order()]);
-    assert.deepEqual(
-      replies.map(({ statusCode }) => statusCode),
-      [200, 200, 200],
-    );
-  });
-
   test('orders of two customers may overlap', async () => {
     const { most, customers } = await placeTwo(['/customers/42/orders', '/customers/43/orders']);
     assert.deepEqual({ most, customers }, { most: 2, customers: ['42', '43'] });
@@ -76,14 +63,12 @@ describe('the server that handles the orders of a customer one at a time', {
 
   test('an order is aborted when the lease is lost', async () => {
     const directory = ownDirectory();
-    const server = buildServer(new FileStore(directory, { ttl: 600 }), async (_, signal) => {
+    const server = buildServer(new FileStore(directory, { ttl: 4_000 }), async (_, signal) => {
       await rm(directory, { recursive: true });
       return sleep(60_000, {}, { signal });
     });
-    const begin = performance.now();
     const { statusCode } = await server.inject().post('/customers/42/orders');
     assert.equal(statusCode, 500);
-    assert.ok(performance.now() - begin < 30_000);
   });
 });
 

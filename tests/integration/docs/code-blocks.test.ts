@@ -1,6 +1,6 @@
 /**
- * Runs every program of the README and the docs unchanged, on real servers. Each must end by itself. Programs in plain
- * JavaScript run with the packed package, in tests/package.
+ * Runs every program of the README and the docs unchanged, on real servers. Each must end by itself, except an endless
+ * schedule, which is made due at once. Programs in plain JavaScript run with the packed package, in tests/package.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -10,8 +10,6 @@ import { after, describe, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import { createConnection } from 'mysql2/promise';
-import { createClient } from 'redis';
-import { eventually } from '../../../src/testing/fixture.js';
 import { cli, fresh, lines } from '../../support/command.js';
 import { blocksOf, readPages, readPrograms, relocated } from '../../support/documents.js';
 import { startDynamodb } from '../../support/servers/dynamodb.js';
@@ -70,8 +68,10 @@ const programs = await Promise.all(
   (await readPrograms('ts')).map(async ({ title, code }) => {
     const folder = join(directory, title.replace(/\W+/g, '-'));
     await mkdir(folder);
-    await writeFile(join(folder, 'index.ts'), relocated(code, addresses));
-    return { title, folder, skip: code.includes('dlock-js/mongodb') && withoutMongodb };
+    const isEndless = /^schedule\(/m.test(code);
+    const prompt = isEndless ? code.replace("'0 * * * *'", "'* * * * * *'") : code;
+    await writeFile(join(folder, 'index.ts'), relocated(prompt, addresses));
+    return { title, folder, isEndless, skip: code.includes('dlock-js/mongodb') && withoutMongodb };
   }),
 );
 const config = { extends: '../../../tsconfig.json', compilerOptions: { noUnusedLocals: false } };
@@ -126,28 +126,6 @@ test('all programs compile', async () => {
   assert.equal(compiler.exitCode, 0);
 });
 
-test('the hourly import runs once, and on another server if the first one is killed', async () => {
-  await using server = await startRedis();
-  const shown = (await readPrograms('js')).find(({ code }) => code.includes('await once('));
-  const code = relocated(shown?.code ?? '', { '127.0.0.1:6379': hostOf(server.url) });
-  const file = join(directory, 'import.mjs');
-  await writeFile(file, code.replace('ttl: 30_000', 'ttl: 3_000'));
-  const program = compile(pathToFileURL(file));
-  const start = () => execa('node', [program], { reject: false });
-
-  const client = await createClient({ url: server.url }).connect();
-  const first = start();
-  await eventually(
-    'the import is running',
-    async () => (await client.exists('dlock:import')) === 1,
-    60_000,
-  );
-  first.kill('SIGKILL');
-  const others = await Promise.all([start(), start()]);
-  assert.deepEqual(others.map(({ stdout }) => stdout).sort(), ['done', 'imported']);
-  client.destroy();
-});
-
 /** The lines of a crontab, as cron reads them: variables and commands. */
 function readCrontab(code: string): { env: Record<string, string>; commands: string[] } {
   const env = [...code.matchAll(/^(\w+)=(.*)$/gm)].map(([, name, value]) => [name, value]);
@@ -168,6 +146,8 @@ describe('a crontab on every server runs its command on one of them', () => {
         writeFile(join(folder, file), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
       await script('dlock', `exec '${process.execPath}' '${cli}' "$@"`);
       await script('import', `echo ran >> '${folder}/runs'`);
+      // All servers must name the same period, even if the test runs on the hour.
+      await script('date', `exec /bin/date -r '${folder}/import' "$@"`);
       const { env, commands } = readCrontab(
         code
           .replace(/(:secret@)?redis\.internal/g, hostOf(server.url))
@@ -189,13 +169,16 @@ describe('a crontab on every server runs its command on one of them', () => {
 });
 
 describe('each program runs unchanged', { concurrency: 4 }, () => {
-  for (const { title, folder, skip } of programs) {
+  for (const { title, folder, isEndless, skip } of programs) {
     test(title, { timeout: 120_000, skip }, async () => {
       // A program that tests a store must not report to this test run.
-      const env = { NODE_TEST_CONTEXT: undefined };
+      const env = { NODE_TEST_CONTEXT: undefined, DLOCK_STORE: await sharedRedis() };
       const program = compile(pathToFileURL(join(folder, 'index.ts')));
-      const run = await execa('node', [program], { cwd: folder, env, reject: false });
-      assert.equal(run.exitCode, 0, `${run.stdout}\n${run.stderr}`);
+      const running = execa('node', [program], { cwd: folder, env, reject: false });
+      if (isEndless) running.stdout.once('data', () => running.kill());
+      const run = await running;
+      if (isEndless) assert.match(run.stdout, /^importing /, run.stderr);
+      else assert.equal(run.exitCode, 0, `${run.stdout}\n${run.stderr}`);
     });
   }
 });

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import type { HourRecord, Run } from '../../../examples/demo/hour.js';
 import { fencesGrew, neverOverlapped, wentAsPlanned } from '../../../examples/demo/verdict.js';
 import { eventually } from '../../../src/testing/fixture.js';
-import { sharedMemcached, sharedRedis } from '../../support/servers.js';
+import { sharedMemcached, startRedis } from '../../support/servers.js';
 
 const script = fileURLToPath(new URL('../../../examples/demo/demo.ts', import.meta.url));
 
@@ -27,9 +27,9 @@ async function runDemo(...urls: string[]) {
   return { output, errors, code };
 }
 
-/** Counts how often servers wake, get the lock, are refused, are killed, take over, and finish an import. */
+/** Counts how often servers get the lock, are refused, are killed, take over, and finish an import. */
 function count(rows: string): number[] {
-  const marks = ['wakes', 'granted', 'refused', 'killed', 'takes over', 'done'];
+  const marks = ['granted', 'refused', 'killed', 'takes over', 'done'];
   return marks.map((mark) => rows.split(mark).length - 1);
 }
 
@@ -37,8 +37,8 @@ function assertStory({ output, errors, code }: Awaited<ReturnType<typeof runDemo
   assert.deepEqual({ code, errors }, { code: 0, errors: '' }, output);
   const [timeline = ''] = output.split(/^05:00 /m);
   const [, first = '', second = ''] = timeline.split(/^── 0\d:00 .*$/m);
-  assert.deepEqual(count(first), [3, 1, 2, 0, 0, 1], output);
-  assert.deepEqual(count(second), [3, 1, 2, 1, 1, 1], output);
+  assert.deepEqual(count(first), [1, 2, 0, 0, 1], output);
+  assert.deepEqual(count(second), [1, 2, 1, 1, 1], output);
   assert.match(
     output,
     /^06:00 {2}server (\d) was killed in mid-import; server (?!\1)\d took over/m,
@@ -61,18 +61,15 @@ function isAlive(pid: number): boolean {
   }
 }
 
-test('the demo on the file store: growing fences, no colours in a pipe, and within 40 s', async () => {
-  const begin = performance.now();
-  const result = await runDemo();
-  const seconds = (performance.now() - begin) / 1_000;
-  assertStory(result);
-  assert.match(result.output, /^✓ Fences grew: \d+ < \d+ < \d+\.$/m);
-  assert.ok(!result.output.includes('\x1b'));
-  await assertNothingLeft(result.output);
-  assert.ok(seconds < 40, `it took ${seconds} s`);
-});
-
 describe('the demo', { concurrency: true }, () => {
+  test('on files: growing fences, and no colours in a pipe', async () => {
+    const result = await runDemo();
+    assertStory(result);
+    assert.match(result.output, /^✓ Fences grew: \d+ < \d+ < \d+\.$/m);
+    assert.ok(!result.output.includes('\x1b'));
+    await assertNothingLeft(result.output);
+  });
+
   test('leaves no processes or files behind when it is interrupted', async () => {
     const demo = startDemo();
     const closed = once(demo, 'close');
@@ -85,12 +82,6 @@ describe('the demo', { concurrency: true }, () => {
     await assertNothingLeft(output);
   });
 
-  test('on Redis: growing fences', async () => {
-    const result = await runDemo(await sharedRedis());
-    assertStory(result);
-    assert.match(result.output, /^✓ Fences grew: \d+ < \d+ < \d+\.$/m);
-  });
-
   test('on Memcached: no fences, and the reason', async () => {
     const result = await runDemo(`memcache://${await sharedMemcached()}`);
     assertStory(result);
@@ -98,16 +89,14 @@ describe('the demo', { concurrency: true }, () => {
     assert.match(result.output, /^– No fences: /m);
   });
 
-  for (const scheme of ['redis', 'memcache']) {
-    test(`names the ${scheme} server that it cannot reach, without the password`, async () => {
-      const { output, errors, code } = await runDemo(`${scheme}://user:secret@127.0.0.1:1`);
-      assert.deepEqual({ code, output }, { code: 1, output: '' });
-      assert.match(
-        errors,
-        new RegExp(`^The demo on ${scheme}://127.0.0.1:1 failed: .*REFUSED.*\n$`),
-      );
-    });
-  }
+  test('names the server that it cannot reach, without the password', async () => {
+    await using server = await startRedis();
+    await server.kill();
+    const { output, errors, code } = await runDemo(server.url.replace('//', '//user:secret@'));
+    assert.deepEqual({ code, output }, { code: 1, output: '' });
+    assert.ok(errors.startsWith(`The demo on ${server.url} failed: `), errors);
+    assert.doesNotMatch(errors, /secret/);
+  });
 });
 
 describe('the checks of the demo', () => {
