@@ -1,17 +1,15 @@
 /** Runs the operations of this process on the same object one after another, since they would conflict. */
 
-/** Running and waiting operations, oldest first. An array, not a Map: `lease/local-locks.ts` says why. */
-const pending: { readonly thing: unknown; readonly operation: Promise<unknown> }[] = [];
+/** For each key, the last operation that is running or waiting. */
+const last = new Map<unknown, Promise<unknown>>();
 
-/** @param thing identifies the object, such as the path of a lock, or a connection. */
-export async function runExclusive<T>(thing: unknown, operate: () => Promise<T>): Promise<T> {
-  const before = pending.findLast((other) => other.thing === thing)?.operation;
-  const operation = before ? before.then(operate, operate) : operate();
-  const own = { thing, operation };
-  pending.push(own);
+/** @param key identifies the object, such as a connection. */
+export async function runExclusive<T>(key: unknown, operate: () => Promise<T>): Promise<T> {
+  const operation = last.get(key)?.then(operate, operate) ?? operate();
+  last.set(key, operation);
   try {
     return await operation;
   } finally {
-    pending.splice(pending.indexOf(own), 1);
+    if (last.get(key) === operation) last.delete(key);
   }
 }
