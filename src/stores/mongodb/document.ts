@@ -1,4 +1,5 @@
 /** The document of a lock in MongoDB, and the atomic updates of it. */
+import { isDeepStrictEqual } from 'node:util';
 import { type Holder, type Place, QueuedLock, type WakeUp } from '../shared/cas/queued-lock.js';
 
 type Entry<T> = T & { readonly token: string };
@@ -50,6 +51,36 @@ export function heldFor(token: string, ttl: number): object {
 
 /** Frees a lock. This is no pipeline, which would be slower. */
 export const free = { $unset: { token: '' }, $currentDate: { ends: true } };
+
+/** A filter for the document as it was read. In a filter, null also matches a missing field. */
+export function unchanged(found: Partial<LockDocument>) {
+  return { fence: null, token: null, holders: null, queue: null, ...found };
+}
+
+/**
+ * If `next` only adds or renews one place, returns an update of that place alone. It succeeds even if other processes
+ * have joined the queue since: if each replaced the document, only one of a crowd would succeed in each round trip. It
+ * fails if the holders or the first place have changed, since the token may then get the lock.
+ */
+export function placeUpdate(
+  found: LockDocument,
+  next: LockDocument,
+): [filter: object, update: object, options?: object] | undefined {
+  const { queue: before = [], ...held } = found;
+  const { queue: after = [], calls = [], ...heldNext } = next;
+  if (calls.length > 0 || after.length < before.length) return undefined;
+  const [place, another] = after.filter((each, index) => !isDeepStrictEqual(each, before[index]));
+  if (!place || another || !isDeepStrictEqual(held, heldNext)) return undefined;
+  const { token } = place;
+  const { queue: _, ...sameHolders } = unchanged(found);
+  const filter = { ...sameHolders, ...(before[0] && { 'queue.0.token': before[0].token }) };
+  if (after.length > before.length) {
+    return [{ ...filter, 'queue.token': { $ne: token } }, { $push: { queue: place } }];
+  }
+  if (!before.some((each) => each.token === token)) return undefined;
+  const own = { arrayFilters: [{ 'own.token': token }] };
+  return [{ ...filter, 'queue.token': token }, { $set: { 'queue.$[own]': place } }, own];
+}
 
 /** Reads the state of a lock. */
 export function lockIn({ token, fence, ends, holders, queue = [] }: LockDocument): QueuedLock {

@@ -3,11 +3,12 @@
  *
  * @module dlock-js/mongodb
  */
+import type { WithDurations } from '../../base/duration.js';
 import type { Attempt, LockStore, News, Query } from '../../store.js';
 import { CasLocks, type LockSnapshot } from '../shared/cas/cas-locks.js';
+import type { AcquireRequest } from '../shared/cas/queued-lock.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
 import { readableId } from '../shared/readable-id.js';
-import { unexpected } from '../shared/replies.js';
 import { checkRequest } from '../shared/requests.js';
 import { checkCollection, type MongoCollection } from './collection.js';
 import {
@@ -16,10 +17,12 @@ import {
   ensureWatched,
   free,
   heldFor,
-  type LockDocument,
   lockIn,
+  placeUpdate,
   takeIfFree,
+  unchanged,
 } from './document.js';
+import { isFound, Requests } from './requests.js';
 import { WakeUpStream } from './stream.js';
 
 export type { MongoCollection };
@@ -32,26 +35,9 @@ export function indexes(): { key: { ends: 1 }; name: string; expireAfterSeconds:
   return [{ key: { ends: 1 }, name: 'dlock_unused', expireAfterSeconds: 24 * 3_600 }];
 }
 
-/** The types of the answers, whatever types the client, the database or the collection asks for. */
-const plainValues = { promoteValues: true, promoteLongs: true, useBigInt64: false, raw: false };
-
-/** A grant must survive a failover, whatever write concern the client, the database or the collection has. */
-const options = { ...plainValues, writeConcern: { w: 'majority' } } as const;
-
-/** The server opens a change stream only with this read concern, and a client may have another. */
-const watching = { ...plainValues, readConcern: { level: 'majority' } } as const;
-
-/** Options to return the changed document, with the time of the server, but without its wake-ups. */
-const returnLock = {
-  ...options,
-  upsert: true,
-  returnDocument: 'after',
-  projection: { now: '$$NOW', fence: 1, ends: 1, token: 1, holders: 1, queue: 1 },
-};
-
 /**
  * Locks shared by everything that uses the same collection. Needs MongoDB 5 or later. On a replica set, the store wakes
- * waiting processes; on a single server, they poll.
+ * waiting processes; on a single server and behind mongos, they poll.
  *
  * The store never closes the client.
  *
@@ -64,32 +50,28 @@ export class MongoStore implements LockStore {
   readonly timeout: number;
   /** Keeps the expiry within the range of a date. */
   readonly maxTtl = 2 ** 52;
-  readonly #collection: MongoCollection;
-  readonly #calls: WakeUpStream;
+  readonly #requests: Requests;
+  readonly #wakeUps: WakeUpStream;
   readonly #locks: CasLocks;
 
   /** @throws TypeError or RangeError if `collection` is not a collection, or for invalid options. */
-  constructor(collection: MongoCollection, options?: MongoStoreOptions) {
+  constructor(collection: MongoCollection, options?: WithDurations<MongoStoreOptions>) {
     const { ttl, timeout } = readOptions('MongoStore', options, { maxTtl: this.maxTtl });
     checkCollection(collection);
     this.ttl = ttl;
     this.timeout = timeout;
-    this.#collection = collection;
-    this.#calls = new WakeUpStream((pipeline) => collection.watch(pipeline, watching), timeout);
-    const find = async (name: string) => {
-      const update = this.#calls.isWatched(readableId(name)) ? ensureWatched : ensure;
-      return this.#swappable(await this.#find(name, update));
-    };
-    this.#locks = new CasLocks(timeout, find, () => this.#calls.mailbox);
+    this.#requests = new Requests(collection, timeout);
+    this.#wakeUps = new WakeUpStream((pipeline) => this.#requests.watch(pipeline), timeout);
+    this.#locks = new CasLocks(timeout, this.#find.bind(this), () => this.#wakeUps.mailbox);
   }
 
-  async acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {
-    checkRequest('acquire', token, ttl);
-    // A caller with `patience` gets a place in the queue instead.
-    const isWatched = patience === undefined && this.#calls.isWatched(readableId(name));
-    const lock = await this.#find(name, takeIfFree(token, Math.ceil(ttl), isWatched));
-    if (lock.token === token && lock.ends > lock.now) return { granted: true, fence: lock.fence };
-    return this.#locks.acquire(name, token, ttl, 1, patience, this.#swappable(lock));
+  /** Why requests get no answer, if a connection of mongoose is not open. */
+  get obstacle(): string | undefined {
+    return this.#requests.obstacle;
+  }
+
+  acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {
+    return this.#locks.acquire(name, token, ttl, 1, patience);
   }
 
   acquireShared(
@@ -104,15 +86,16 @@ export class MongoStore implements LockStore {
 
   async extend(name: string, token: string, ttl: number): Promise<boolean> {
     checkRequest('extend', token, ttl);
-    const extended = this.#update(heldBy(name, token), [{ $set: heldFor(token, Math.ceil(ttl)) }]);
-    return (await extended) || this.#locks.extend(name, token, ttl);
+    const change = [{ $set: heldFor(token, Math.ceil(ttl)) }];
+    const isExtended = await this.#requests.update(heldBy(name, token), change);
+    return isExtended || this.#locks.extend(name, token, ttl);
   }
 
   async release(name: string, token: string, heir?: string): Promise<boolean> {
     checkRequest('release', token, 0);
     // Without a queue, nobody waits for the lock or watches it.
     const withoutQueue = { ...heldBy(name, token), queue: null };
-    const isFreed = heir === undefined && (await this.#update(withoutQueue, free));
+    const isFreed = heir === undefined && (await this.#requests.update(withoutQueue, free));
     return isFreed || this.#locks.release(name, token, heir);
   }
 
@@ -136,13 +119,15 @@ export class MongoStore implements LockStore {
    */
   transactionOf(session: object): Query {
     return (_, [filter, change]) =>
-      this.#collection.updateOne(filter as object, change as object, { ...plainValues, session });
+      this.#requests.updateIn(session, filter as object, change as object);
   }
 
   async watch(name: string, wake: (news?: News) => void): Promise<AsyncDisposable> {
-    const watch = await this.#calls.watch(readableId(name), wake);
+    // mongos holds a change back until all shards have passed its time, which takes longer than a reservation lasts.
+    if (await this.#requests.isSharded()) throw new Error('behind mongos, waiting processes poll');
+    const watch = await this.#wakeUps.watch(readableId(name), wake);
     try {
-      await this.#find(name, ensureWatched);
+      await this.#requests.upsert(readableId(name), ensureWatched);
       return watch;
     } catch (error) {
       await watch[Symbol.asyncDispose]();
@@ -150,34 +135,20 @@ export class MongoStore implements LockStore {
     }
   }
 
-  async #update(filter: object, change: object): Promise<boolean> {
-    return isFound(await this.#collection.updateOne(filter, change, options));
-  }
-
-  /** Updates the document of the lock, or creates it, and resolves to the result. */
-  async #find(name: string, update: object[]): Promise<LockDocument & { now: Date }> {
-    const ask = () =>
-      this.#collection.findOneAndUpdate({ _id: readableId(name) }, update, returnLock);
-    // If two processes create the document at once, one gets a duplicate key error (11000).
-    const lock = await ask().catch((error) => {
-      if (Object(error).code === 11000) return ask();
-      throw error;
-    });
-    if (!(Object(lock).now instanceof Date)) throw unexpected(lock);
-    return lock as LockDocument & { now: Date };
-  }
-
-  #swappable({ now, ...document }: LockDocument & { now: Date }): LockSnapshot {
-    const { _id, fence = 0 } = document;
-    const lock = lockIn(document);
-    // In a filter, null also matches a missing field.
-    const none = { fence: null, token: null, holders: null, queue: null };
-    const asFound = { ...none, ...document };
-    const swap = async (fence: number) => {
+  /** Reads a lock. If it is free, the same request gives it to an exclusive attempt. */
+  async #find(name: string, first?: AcquireRequest): Promise<LockSnapshot> {
+    const id = readableId(name);
+    const isWatched = this.#wakeUps.isWatched(id);
+    const read = isWatched ? ensureWatched : ensure;
+    const update = first?.limit === 1 ? takeIfFree(first.token, first.ttl, isWatched) : read;
+    const { now, ...found } = await this.#requests.upsert(id, update);
+    const { _id, fence = 0 } = found;
+    const lock = lockIn(found);
+    const swap = (fence: number) => {
       const next = documentOf(_id, lock, fence, now.getTime());
-      return isFound(
-        await this.#collection.replaceOne(asFound, next, { ...options, ignoreUndefined: true }),
-      );
+      const ofPlace = placeUpdate(found, next);
+      if (ofPlace) return this.#requests.update(...ofPlace);
+      return this.#requests.replace(unchanged(found), next);
     };
     return { lock, now: now.getTime(), fence, swap };
   }
@@ -186,11 +157,4 @@ export class MongoStore implements LockStore {
 /** A filter for a lock that this token holds exclusively. */
 function heldBy(name: string, token: string): object {
   return { _id: readableId(name), token, $expr: { $gt: ['$ends', '$$NOW'] } };
-}
-
-/** Whether an update has found its document. */
-function isFound(result: unknown): boolean {
-  const { matchedCount } = Object(result);
-  if (matchedCount !== 0 && matchedCount !== 1) throw unexpected(matchedCount);
-  return matchedCount === 1;
 }

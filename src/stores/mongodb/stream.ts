@@ -1,4 +1,4 @@
-/** Wakes waiting processes through a change stream. Each store has one, which only reports wake-ups for this store. */
+/** Wakes waiting processes through a change stream. Each store has one, for the wake-ups to itself and to all stores. */
 import { randomBytes } from 'node:crypto';
 import { idlePause } from '../../base/clock.js';
 import { outsideCallers } from '../../base/context.js';
@@ -67,9 +67,12 @@ export class WakeUpStream {
   }
 
   async #start(): Promise<void> {
-    const mine = { 'fullDocument.calls.mailbox': { $in: [this.#name, null] } };
-    // Only replacements carry wake-ups, and their events have the whole document.
-    const stream = this.#open([{ $match: { operationType: 'replace', ...mine } }]);
+    const mine = { 'fullDocument.calls': { $elemMatch: { mailbox: { $in: [this.#name, null] } } } };
+    const stream = this.#open([
+      // Only replacements carry wake-ups. Their events have the whole document, with the tokens of other processes.
+      { $match: { operationType: 'replace', ...mine } },
+      { $project: { documentKey: 1, 'fullDocument._id': 1, 'fullDocument.calls': 1 } },
+    ]);
     this.#stream = stream;
     const opened = new Promise<void>((resolve) => stream.once?.('resumeTokenChanged', resolve));
     const first = stream.tryNext();

@@ -1,15 +1,13 @@
 /**
- * Locks in a store whose server does not know the rules of the queue: files, MongoDB and DynamoDB. Each operation reads
- * the whole state of a lock, lets {@link QueuedLock} compute the next one, and writes that by compare-and-swap. If
- * another process has changed the lock since, the operation starts over.
+ * Locks in a store whose server does not know the rules of the queue: files, MongoDB and DynamoDB. The store reads the
+ * whole state of a lock, lets {@link QueuedLock} apply a batch of operations, and writes the result by compare-and-swap.
+ * If another process has changed the lock since, the operations start over.
  */
 import { clock, pause } from '../../../base/clock.js';
-import { growingPauses } from '../../../base/pauses.js';
-import { within } from '../../../base/time-limit.js';
 import type { Attempt } from '../../../store.js';
-import { runExclusive } from '../keyed-mutex.js';
 import { checkRequest } from '../requests.js';
-import type { QueuedLock } from './queued-lock.js';
+import { Batches } from './batches.js';
+import type { AcquireRequest, QueuedLock } from './queued-lock.js';
 
 /** A lock as a request has just read it. */
 export interface LockSnapshot {
@@ -25,42 +23,66 @@ export interface LockSnapshot {
   swap(fence: number): Promise<boolean>;
 }
 
-let instances = 0;
+/**
+ * Reads a lock. `first` is given if the batch begins with an attempt: a store that can grant it in the same request
+ * returns the lock with that holder, and saves the swap.
+ */
+type Find = (name: string, first?: AcquireRequest) => Promise<LockSnapshot>;
 
-type Operation<T> = (lock: QueuedLock, now: number, nextFence: () => number) => T;
+type Apply<T> = (lock: QueuedLock, now: number, nextFence: () => number) => T;
+
+interface Operation {
+  readonly apply: Apply<unknown>;
+  /** The arguments, if it is an attempt. */
+  readonly request: AcquireRequest | undefined;
+  /** True for renewals and releases. */
+  readonly isUrgent: boolean;
+  /** When its caller times out, by the monotonic clock. */
+  readonly deadline: number;
+  /** How many of its swaps have failed. */
+  conflicts: number;
+  resolve(answer: unknown): void;
+  reject(error: unknown): void;
+}
+
+/** The longest pauses after a failed swap, in milliseconds. Processes that only join the queue give way to holders. */
+const longestHolderPause = 100;
+const longestWaiterPause = 1_000;
 
 export class CasLocks {
-  readonly #id = ++instances;
+  /** By name. An object, not a Map: `lease/local-locks.ts` says why. */
+  readonly #batches: Record<string, Batches<Operation>> = Object.create(null);
   readonly #timeout: number;
-  readonly #find: (name: string) => Promise<LockSnapshot>;
+  readonly #find: Find;
   readonly #mailbox: () => string;
 
   /**
    * @param timeout for a whole operation, in milliseconds.
    * @param mailbox returns the address at which other processes can wake this one; empty while they cannot.
    */
-  constructor(
-    timeout: number,
-    find: (name: string) => Promise<LockSnapshot>,
-    mailbox: () => string = () => '',
-  ) {
+  constructor(timeout: number, find: Find, mailbox: () => string = () => '') {
     this.#timeout = timeout;
     this.#find = find;
     this.#mailbox = mailbox;
   }
 
-  /** @param found the lock, if the store has just read it: saves a round trip. */
   async acquire(
     name: string,
     token: string,
     ttl: number,
     limit: number,
     patience?: number,
-    found?: LockSnapshot,
   ): Promise<Attempt> {
     checkRequest('acquire', token, ttl);
     const request = { token, ttl: Math.ceil(ttl), limit, patience, mailbox: this.#mailbox() };
-    return this.#operate(name, (lock, now, fence) => lock.acquire(request, now, fence), found);
+    // If other processes keep winning the swap for a place, the caller is refused and asks again, instead of timing out.
+    const crowdedAt = clock.monotonic() + this.#timeout / 3;
+    let reads = 0;
+    const apply: Apply<Attempt> = (lock, now, fence) => {
+      const isCrowded = ++reads > 1 && clock.monotonic() > crowdedAt;
+      return lock.acquire({ ...request, isCrowded }, now, fence);
+    };
+    return this.#operate(name, apply, request);
   }
 
   async extend(name: string, token: string, ttl: number): Promise<boolean> {
@@ -81,52 +103,77 @@ export class CasLocks {
   }
 
   /**
-   * Runs the operations of this process on one lock one after another: at once, they would make each other start over.
-   * The time limit keeps an operation without an answer from blocking those behind it. It includes the time in line:
-   * otherwise, requests that have timed out during an outage would keep out new ones for long after it.
-   *
-   * The time limit does not end the returned promise: a swap in flight may still take the lock, and the core gives that
+   * The deadline does not end the returned promise: a swap in flight may still take the lock, and the core gives that
    * back once the promise has settled.
    */
-  #operate<T>(name: string, operation: Operation<T>, found?: LockSnapshot): Promise<T> {
-    const end = clock.monotonic() + this.#timeout;
-    return new Promise((resolve) => {
-      const bounded = () => {
-        const answer = this.#swap(name, operation, end, found);
-        resolve(answer);
-        return within(end - clock.monotonic(), 'no answer', answer);
-      };
-      runExclusive(`${this.#id} ${name}`, bounded).catch(() => {});
+  #operate<T>(name: string, apply: Apply<T>, request?: AcquireRequest): Promise<T> {
+    const deadline = clock.monotonic() + this.#timeout;
+    const isUrgent = request === undefined;
+    return new Promise((resolve, reject) => {
+      this.#batches[name] ??= new Batches(
+        (batch) => this.#send(name, batch),
+        () => delete this.#batches[name],
+      );
+      this.#batches[name].add({
+        apply,
+        request,
+        isUrgent,
+        deadline,
+        conflicts: 0,
+        resolve,
+        reject,
+      });
     });
   }
 
-  async #swap<T>(
-    name: string,
-    operation: Operation<T>,
-    end: number,
-    known?: LockSnapshot,
-  ): Promise<T> {
-    const assertInTime = () => {
-      if (clock.monotonic() < end) return;
-      throw new Error('the store is too slow, or too many processes change the lock at once');
-    };
-    const pauses = growingPauses(1, 100);
-    for (let found = known; ; found = undefined) {
-      assertInTime();
-      found ??= await this.#find(name);
+  /**
+   * Answers a batch by one read and at most one swap. Resolves to the operations that must start over.
+   *
+   * An operation never joins a batch whose read was sent before the call: its lease would count from a time that is too
+   * early, and end in the store before it ends for the holder.
+   */
+  async #send(name: string, operations: Operation[]): Promise<Operation[]> {
+    const start = clock.monotonic();
+    let batch = rejectLate(operations);
+    const [first] = batch;
+    if (!first) return [];
+    try {
+      const found = await this.#find(name, first.request);
+      batch = rejectLate(batch);
       const { lock, now } = found;
       let { fence } = found;
-      const answer = operation(lock, now, () => {
+      const nextFence = () => {
         fence = fenceAfter(fence, now);
         return fence;
-      });
-      if (!lock.isChanged) return answer;
-      // The caller has timed out by now, and would only have to give the lock back.
-      assertInTime();
-      if (await found.swap(fence)) return answer;
-      await pause(pauses.next().value);
+      };
+      const answers = batch.map(({ apply }) => apply(lock, now, nextFence));
+      if (lock.isChanged && !(await found.swap(fence))) {
+        for (const operation of batch) operation.conflicts += 1;
+        const hasHolder = fence !== found.fence || batch.some(({ isUrgent }) => isUrgent);
+        const longest = hasHolder
+          ? longestHolderPause
+          : Math.min(this.#timeout / 5, longestWaiterPause);
+        // Two processes conflict again unless they start a whole read and swap apart.
+        const took = Math.max(1, clock.monotonic() - start);
+        await pause(Math.random() * Math.min(took * 2 ** first.conflicts, longest));
+        return batch;
+      }
+      for (const [index, { resolve }] of batch.entries()) resolve(answers[index]);
+    } catch (error) {
+      for (const { reject } of batch) reject(error);
     }
+    return [];
   }
+}
+
+/** Rejects the operations whose callers have timed out, and returns the others. */
+function rejectLate(operations: Operation[]): Operation[] {
+  const present = clock.monotonic();
+  return operations.filter(({ deadline, reject }) => {
+    if (present < deadline) return true;
+    reject(new Error('the store is too slow, or too many processes change the lock at once'));
+    return false;
+  });
 }
 
 /**

@@ -45,6 +45,8 @@ export interface AcquireRequest {
   readonly patience?: number | undefined;
   /** The address at which the store wakes the caller; empty: the store cannot wake it, and the caller polls. */
   readonly mailbox: string;
+  /** True: a refusal neither adds nor renews a place, so that it needs no write. */
+  readonly isCrowded?: boolean;
 }
 
 /** A wake-up: the processes with this mailbox are to ask for the lock. */
@@ -186,17 +188,22 @@ export class QueuedLock {
   }
 
   /** Refuses the lock. If the caller waits, gives the token the last place in the queue, or renews its place. */
-  #refuse({ token, limit, patience, mailbox }: AcquireRequest): Attempt {
+  #refuse({ token, limit, patience, mailbox, isCrowded }: AcquireRequest): Attempt {
     const life = this.#timeUntilFree(limit);
-    if (patience === undefined) return { granted: false, retryAfter: life };
     const place = this.queue.get(token) ?? { end: this.#now, limit, mailbox };
+    let placeFor = place.end - this.#now;
+    if (patience === undefined || (isCrowded && placeFor <= 0)) {
+      const refusal = { granted: false, retryAfter: life } as const;
+      // Unless it is told the holder, `once` checks its mark by extending it, which adds `clockError` each time.
+      const [holder] = this.holders.keys();
+      return this.#clockError > 0 ? { ...refusal, holder } : refusal;
+    }
     this.queue.set(token, place);
     const ahead = [...this.queue.keys()].indexOf(token);
     const isPolling = mailbox === '';
-    let placeFor = place.end - this.#now;
     // Processes that poll ask often, and each change of the state makes concurrent requests start over. So they get
     // their place for twice as long, and renew it only once in a few requests.
-    if (!isPolling || placeFor < patience) {
+    if (!isCrowded && (!isPolling || placeFor < patience)) {
       this.isChanged = true;
       placeFor = keptFor(patience, ahead);
       this.queue.set(token, {

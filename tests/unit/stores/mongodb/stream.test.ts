@@ -21,28 +21,7 @@ test('a watch is open once the server has opened the stream, before there is any
   assert.notEqual(calls.mailbox, '');
 });
 
-test('a client that throws instead of opening a new stream is asked again by the next watcher', async () => {
-  let fail = (_: Error) => {};
-  let isConnected = true;
-  const calls = new WakeUpStream((): Stream => {
-    if (!isConnected) throw new Error('the client is not connected');
-    return {
-      tryNext: async () => null,
-      next: () => new Promise((_, reject) => (fail = reject)),
-      close: async () => {},
-    };
-  }, 5_000);
-  await using _first = await calls.watch('import', () => {});
-  isConnected = false;
-  fail(new Error('the connection was lost'));
-  await clock.advance(1_000);
-  assert.equal(calls.mailbox, '');
-  isConnected = true;
-  await using _second = await calls.watch('import', () => {});
-  assert.notEqual(calls.mailbox, '');
-});
-
-test('a stream that cannot be opened again at once is opened later, and wakes the watchers', async () => {
+test('a stream that cannot be opened again at once is opened later, or by the next watcher', async () => {
   let fail = (_: Error) => {};
   let isConnected = true;
   let wakes = 0;
@@ -54,16 +33,22 @@ test('a stream that cannot be opened again at once is opened later, and wakes th
       close: async () => {},
     };
   }, 5_000);
-  await using _watch = await calls.watch('import', () => (wakes += 1));
-  isConnected = false;
-  fail(new Error('the connection was lost'));
-  await clock.advance(10_000);
-  assert.equal(calls.mailbox, '');
-  isConnected = true;
-  wakes = 0;
+  const outage = async (ms: number) => {
+    isConnected = false;
+    fail(new Error('the connection was lost'));
+    await clock.advance(ms);
+    assert.equal(calls.mailbox, '');
+    isConnected = true;
+    wakes = 0;
+  };
+  await using _first = await calls.watch('import', () => (wakes += 1));
+  await outage(10_000);
   await clock.advance(20_000);
   assert.notEqual(calls.mailbox, '');
   assert.equal(wakes, 1);
+  await outage(1_000);
+  await using _second = await calls.watch('import', () => {});
+  assert.notEqual(calls.mailbox, '');
 });
 
 test('a late answer to a closed stream does not affect the one that has replaced it', async () => {
