@@ -4,6 +4,7 @@
  * @module dlock-js/dynamodb
  */
 import { requirements } from '../../base/arguments.js';
+import type { WithDurations } from '../../base/duration.js';
 import type { Attempt, LockStore } from '../../store.js';
 import { CasLocks, type LockSnapshot } from '../shared/cas/cas-locks.js';
 import { QueuedLock } from '../shared/cas/queued-lock.js';
@@ -54,7 +55,7 @@ const day = 24 * 3_600_000;
  * The store never closes the client.
  *
  * ```ts
- * const store = new DynamoStore(new DynamoDB({ region: 'eu-central-1' }));
+ * const store = new DynamoStore(new DynamoDBClient({ region: 'eu-central-1' }));
  * ```
  */
 export class DynamoStore implements LockStore {
@@ -66,7 +67,7 @@ export class DynamoStore implements LockStore {
   readonly #locks: CasLocks;
 
   /** @throws TypeError or RangeError for an unsupported client or invalid options. */
-  constructor(client: DynamoClient, options?: DynamoStoreOptions) {
+  constructor(client: DynamoClient, options?: WithDurations<DynamoStoreOptions>) {
     const limits = { maxTtl: this.maxTtl, others: ['table'] };
     const { ttl, timeout } = readOptions('DynamoStore', options, limits);
     const { table = defaultTable } = options ?? {};
@@ -80,7 +81,7 @@ export class DynamoStore implements LockStore {
     );
     this.ttl = ttl;
     this.timeout = timeout;
-    this.#table = new Table(client, table);
+    this.#table = new Table(client, table, timeout);
     this.#locks = new CasLocks(timeout, (name) => this.#find(readableId(name)));
   }
 

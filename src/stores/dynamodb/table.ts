@@ -1,6 +1,7 @@
 /** Reads and writes the table of the locks, through the clients of the AWS SDK. */
+import { abortAfter } from '../shared/abort-after.js';
 import { unexpected } from '../shared/replies.js';
-import { checkDynamoClient, type DynamoClient, keepDates } from './client.js';
+import { checkDynamoClient, type DynamoClient, keepDates, send } from './client.js';
 
 type Attributes = Record<string, string | number>;
 
@@ -22,14 +23,13 @@ export class Table {
   readonly #valuesOf: (attributes: Attributes) => object;
 
   /** @throws TypeError for an unsupported client. */
-  constructor(client: DynamoClient, name: string) {
+  constructor(client: DynamoClient, name: string, timeout: number) {
     checkDynamoClient(client);
     keepDates(client);
     this.#name = name;
-    const isDocument = 'get' in client;
-    this.#valuesOf = isDocument ? (attributes) => attributes : typedValues;
+    this.#valuesOf = 'get' in client ? (attributes) => attributes : typedValues;
     this.#send = (what, input) =>
-      (isDocument ? client[what] : client[`${what}Item`]).call(client, input as never);
+      abortAfter(timeout, (signal) => send(client, what, input, signal));
   }
 
   /**
@@ -41,6 +41,8 @@ export class Table {
     const answer = await this.#send('get', input).catch((error) => {
       if (Object(error).name === 'ResourceNotFoundException') {
         error.message = `there is no table ${this.#name} in this region; create it as schema() of dlock-js/dynamodb defines it`;
+      } else if (Object(error).name === 'ValidationException') {
+        error.message += `; the table ${this.#name} needs the partition key "name", a string, and no sort key, as schema() of dlock-js/dynamodb defines it`;
       }
       throw error;
     });
@@ -70,7 +72,7 @@ export class Table {
     } catch (error) {
       if (Object(error).name !== 'ConditionalCheckFailedException') throw error;
       // The client repeats requests without an answer. So an earlier attempt may already have written the state.
-      return (await this.read(name)).state === next;
+      return Object(error).$metadata?.attempts !== 1 && (await this.read(name)).state === next;
     }
   }
 }

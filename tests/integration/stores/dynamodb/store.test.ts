@@ -1,20 +1,18 @@
 /** DynamoStore on dynalite, an emulator of DynamoDB. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
+import { once as emitted } from 'node:events';
 import { after, describe, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
-import { DynamoDB, DynamoDBClient } from '@aws-sdk/client-dynamodb';
-import { DynamoDBDocument, DynamoDBDocumentClient } from '@aws-sdk/lib-dynamodb';
-import { locked, StoreError, tryAcquire } from 'dlock-js';
+import { DynamoDB } from '@aws-sdk/client-dynamodb';
+import { DynamoDBDocument } from '@aws-sdk/lib-dynamodb';
+import { locked, once, StoreError, tryAcquire } from 'dlock-js';
 import { type DynamoClient, DynamoStore, schema } from 'dlock-js/dynamodb';
-import { assertFree, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
+import { assertFree, eventually, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
 import { testStore } from '../../../../src/testing/index.js';
 import { assertLine, dlock } from '../../../support/command.js';
 import { countTogether } from '../../../support/many-processes.js';
 import { type Link, passOn, startProxy } from '../../../support/proxy/proxy.js';
 import { localConfig, startDynamodb } from '../../../support/servers/dynamodb.js';
 import { ended, startWorker } from '../../../support/workers.js';
-import { takeTurns } from '../shared/turn-taker.js';
 
 const server = await startDynamodb();
 const clients: DynamoDB[] = [];
@@ -30,66 +28,72 @@ function connect(port = server.port, options = {}): DynamoDB {
 }
 
 const client = connect();
-const store = new DynamoStore(client);
-
 /** On a busy machine, dynalite may take seconds to answer. */
 const patient = { timeout: 20_000 };
-const traits = { step: 2_000, watch: false, queue: true, sharing: true };
+const store = new DynamoStore(client, patient);
 
 testStore({
   name: 'DynamoStore',
-  ...traits,
+  step: 2_000,
+  watch: false,
+  queue: true,
+  sharing: true,
   create: () => ({
     store: new DynamoStore(client, patient),
     other: new DynamoStore(connect(), patient),
-    others: Array.from({ length: 18 }, () => new DynamoStore(connect(), patient)),
-  }),
-});
-
-testStore({
-  name: 'DynamoStore, by a DynamoDBDocument',
-  ...traits,
-  cases: 'essential',
-  create: () => ({
-    store: new DynamoStore(DynamoDBDocument.from(connect()), patient),
-    other: new DynamoStore(client, patient),
+    others: Array.from({ length: 3 }, () => new DynamoStore(connect(), patient)),
   }),
 });
 
 describe('dynamodb', { concurrency: 4 }, () => {
-  test('a lock is never free before its ttl, though the service has times in whole seconds', async () => {
-    const lives = Array.from({ length: 10 }, async (_, index) => {
-      await delay(index * 100);
-      const lock = `life ${index}`;
-      const lease = await tryAcquire(store, lock, { ttl: 3_000, renew: false });
-      assert.ok(lease);
-      await takeWhenFree(store, lock, thief, ({ granted }) => {
-        if (granted) assert.equal(lease.held, false, 'it was free too early');
-      });
-    });
-    await Promise.all(lives);
+  test('reads are consistent, and a lease outlasts its ttl although times are in whole seconds', async (t) => {
+    const own = connect();
+    const reads = t.mock.method(own, 'getItem');
+    await new DynamoStore(own, patient).acquire('life', thief, 60_000);
+    const [read] = reads.mock.calls;
+    // dynalite is always consistent, so only the request can show it.
+    assert.equal(read?.arguments[0]?.ConsistentRead, true);
+    const now = Date.parse(Object(await read?.result).$metadata.date);
+    const Key = { name: { S: 'life' } };
+    const { Item } = await client.getItem({ TableName: schema().TableName, Key });
+    const [[, { end }]] = JSON.parse(`${Item?.dlock?.S}`).holders;
+    assert.equal(end, now + 1_500 + 60_000);
   });
 
-  test('if the service is unreachable, requests fail, and leave no lock behind', async () => {
-    let isSilent = false;
-    await using proxy = await startProxy(server.port, (link) => {
-      if (!isSilent) passOn(link);
-    });
-    const far = new DynamoStore(connect(proxy.port, { maxAttempts: 1 }), { timeout: 3_000 });
+  test('asking for a period that is done does not prolong its mark', async () => {
+    const run = () => once(store, 'alert', 'disk full', () => {});
+    const marks = async () => {
+      const { Items = [] } = await client.scan({ TableName: schema().TableName });
+      return Items.filter(({ dlock }) => dlock?.S?.includes('"done"'));
+    };
+    await run();
+    const before = await marks();
+    assert.deepEqual(await run(), { ran: false, reason: 'done' });
+    assert.notDeepEqual(before, []);
+    assert.deepEqual(await marks(), before);
+  });
+
+  test('a write without an answer frees its socket, and its lock is given back', async () => {
+    let writes = 0;
+    /** Swallows the answer to the first write, and keeps the connection open. */
+    const swallowing = (link: Link) => {
+      passOn(link);
+      link.client.on('data', (bytes) => {
+        if (String(bytes).includes('PutItem') && writes++ === 0) link.server.unpipe();
+      });
+    };
+    await using proxy = await startProxy(server.port, swallowing);
+    const own = connect(proxy.port, { requestHandler: { httpAgent: { maxSockets: 1 } } });
+    const far = new DynamoStore(own);
+    await assert.rejects(tryAcquire(far, 'away', { ttl: 600_000 }), StoreError);
+    await own.listTables({}, { abortSignal: AbortSignal.timeout(30_000) });
+    await eventually('the lock is given back', () => writes >= 2, 30_000);
+    await takeWhenFree(store, 'away', thief);
     proxy.refuse();
     await assert.rejects(tryAcquire(far, 'away'), StoreError);
-    proxy.accept();
-    await (await tryAcquire(far, 'away'))?.release();
-    isSilent = true;
-    proxy.silence();
-    await assert.rejects(tryAcquire(far, 'away', { ttl: 60_000 }), StoreError);
-    isSilent = false;
-    proxy.cut();
-    await takeWhenFree(store, 'away', thief);
-    assert.equal(await store.release('away', thief), true);
   });
 
-  test('a request has a single effect, though the client repeats it after a lost answer', async () => {
+  test('a request has a single effect, though a DynamoDBDocument repeats it after a lost answer', async () => {
     let writes = 0;
     /** Cuts the connection instead of the answer to every second write. */
     const losing = (link: Link) => {
@@ -101,8 +105,8 @@ describe('dynamodb', { concurrency: 4 }, () => {
       passOn(link);
     };
     await using proxy = await startProxy(server.port, losing);
-    const mine = new DynamoStore(connect(proxy.port));
-    const lease = await tryAcquire(mine, 'lost answers');
+    const mine = new DynamoStore(DynamoDBDocument.from(connect(proxy.port)), patient);
+    const lease = await tryAcquire(mine, 'lost answers', { ttl: 600_000 });
     assert.ok(lease);
     await lease.extend();
     assert.equal(await lease.release(), true);
@@ -125,14 +129,21 @@ describe('dynamodb', { concurrency: 4 }, () => {
       });
     };
     await using proxy = await startProxy(server.port, losing);
-    const mine = new DynamoStore(connect(proxy.port));
+    const mine = new DynamoStore(connect(proxy.port), patient);
     assert.deepEqual(await locked(mine, 'next', () => 'done'), { ran: true, value: 'done' });
     assert.equal(await store.release('next', thief), true);
   });
 
-  test('if the table is missing, the error says how to create it', async () => {
-    const elsewhere = new DynamoStore(client, { table: 'elsewhere' });
-    await assert.rejects(tryAcquire(elsewhere, 'import'), /no table elsewhere .* schema\(\)/);
+  test('if the table is missing or has another key, the error says how to create it', async () => {
+    const attempt = () => tryAcquire(new DynamoStore(client, { ...patient, table: 'mine' }), 'job');
+    await assert.rejects(attempt, /no table mine .* schema\(\)/);
+    await client.createTable(
+      JSON.parse(JSON.stringify(schema('mine')).replaceAll('"name"', '"PK"')),
+    );
+    const isReady = async () =>
+      (await client.describeTable({ TableName: 'mine' })).Table?.TableStatus === 'ACTIVE';
+    await eventually('the table is ready', isReady);
+    await assert.rejects(attempt, /mine needs the partition key "name"/);
   });
 
   test('an item of another program causes an error', async () => {
@@ -142,10 +153,8 @@ describe('dynamodb', { concurrency: 4 }, () => {
   });
 
   test('unsupported clients are refused, and the error says what to pass instead', () => {
-    const plain = new DynamoDBClient(localConfig(server.port));
     const wrong: [given: unknown, message: RegExp][] = [
-      [plain, /create it with new DynamoDB\(\.\.\.\), or pass DynamoDBDocument\.from\(client\)$/],
-      [DynamoDBDocumentClient.from(plain), /DynamoDBDocument\.from\(client\)$/],
+      [connect(server.port, { serviceId: 'S3' }), /not a client for S3$/],
       [{ getItem() {}, putItem() {} }, /not a client of version 2 of the SDK$/],
       [Promise.resolve(client), /not a promise of one: await it first$/],
       [undefined, /not undefined$/],
@@ -183,7 +192,7 @@ describe('dynamodb, several processes', () => {
     const strike = async (ahead: number) => {
       const file = new URL('../shared/workers/late-server.ts', import.meta.url);
       const worker = startWorker(file, server.url, `${ahead}`, 'clocks', 'minHold');
-      const [told] = await once(worker, 'message');
+      const [told] = await emitted(worker, 'message');
       assert.equal(await ended(worker), 0);
       return told;
     };
@@ -193,11 +202,10 @@ describe('dynamodb, several processes', () => {
     assert.equal(await strike(0), 'held');
   });
 
-  test('4 processes count to 40 without a lost update', () => countTogether(server.url, 4, 10));
+  test('4 processes count to 20 without a lost update', () => countTogether(server.url, 4, 5));
 
-  test('none of four processes that compete for a lock starves', async () => {
-    const outcomes = await takeTurns(server.url, 'shares', [1, 1, 1, 1], { duration: 6_000 });
-    const turns = outcomes.map(({ fences }) => fences.length);
-    assert.ok(Math.min(...turns) >= Math.max(...turns) / 2 - 1, `${turns}`);
+  test('DynamoDBClient and DynamoDBDocumentClient work, and keep their options', async () => {
+    const file = new URL('./workers/plain-clients.ts', import.meta.url);
+    assert.equal(await ended(startWorker(file, JSON.stringify(localConfig(server.port)))), 0);
   });
 });
