@@ -33,7 +33,9 @@ export function errorOf(answer: Json): EtcdError {
   const { message, code, grpc_code } = Object(
     typeof answer.error === 'object' ? answer.error : answer,
   ) as Json;
-  return new EtcdError(String(message ?? answer.error), Number(grpc_code ?? code ?? 2));
+  // A proxy in front of etcd may send errors of any shape.
+  const text = [message, answer.error].find((each) => typeof each === 'string');
+  return new EtcdError(text ?? unexpected(answer).message, Number(grpc_code ?? code ?? 2));
 }
 
 /** Reads a whole number of at least 0, which is absent if it is 0. */

@@ -144,18 +144,28 @@ export class Locks {
     throw new Error('the queue changed each time the lock was released');
   }
 
-  /** Reserves the lock for a token of this process, which asks right behind. Resolves to whether the lock was held. */
+  /**
+   * Reserves the lock for a token of this process, which asks right behind. Resolves to false if nothing has changed.
+   *
+   * The reservation gets a short lease. With the lease of the holder, it would refuse the first attempt of every other
+   * process for a whole ttl if this process died now.
+   */
   async #releaseToHeir(keys: LockKeys, isOurs: Json, heir: string): Promise<boolean> {
     const { gateway, leases } = this.#access;
-    const { succeeded, results } = await transact(gateway, {
-      when: [isOurs],
-      does: [
-        operation.remove(keys.place(heir)),
-        operation.replace(keys.lock, reservationFor(idOf(heir))),
-      ],
-    });
-    leases.revoke(results[0]?.[0]?.lease);
-    return succeeded;
+    const lease = await leases.grant(reservationTtl);
+    const does = [
+      operation.remove(keys.place(heir)),
+      operation.put(keys.lock, reservationFor(idOf(heir)), lease),
+    ];
+    try {
+      const { succeeded, results } = await transact(gateway, { when: [isOurs], does });
+      for (const replaced of results.flat()) leases.revoke(replaced.lease);
+      if (!succeeded) leases.revoke(lease);
+      return succeeded;
+    } catch (error) {
+      if (isExpiredLease(error)) return false;
+      throw error;
+    }
   }
 
   /** Reads the first place, and those behind it that ask in case the first is dead. */

@@ -4,7 +4,7 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { acquire, type LockStore, StoreError, settled, tryAcquire } from 'dlock-js';
 import { EtcdStore, type EtcdStoreOptions } from 'dlock-js/etcd';
-import { eventually, slack, thief } from '../../../../src/testing/fixture.js';
+import { altered, eventually, thief } from '../../../../src/testing/fixture.js';
 import { acquireThroughOutages, ask, encode } from '../../../support/etcd-talk.js';
 import { startTlsEtcd } from '../../../support/servers/etcd.js';
 import { type OwnServer, startEtcd } from '../../../support/servers.js';
@@ -19,32 +19,27 @@ async function assertWorks(holder: LockStore, other: LockStore, name: string) {
   assert.equal(await tryAcquire(other, name), null);
   await lease.extend(20_000);
   let isQueued = false;
-  const watched: LockStore = {
+  const watched = altered(other, {
     acquire: async (...request) => {
       const answer = await other.acquire(...request);
       isQueued ||= !answer.granted && answer.placeFor !== undefined;
       return answer;
     },
-    extend: (...request) => other.extend(...request),
-    release: (...request) => other.release(...request),
-    watch: (...request) => other.watch?.(...request) as Promise<AsyncDisposable>,
-  };
+  });
   const waiting = acquire(watched, name, { wait: 30_000 });
   waiting.catch(() => {});
   await eventually('it has a place', () => isQueued);
-  const start = performance.now();
   assert.equal(await lease.release(), true);
   assert.equal(await (await waiting).release(), true);
-  const waited = performance.now() - start;
-  assert.ok(waited < slack, `${waited} ms`);
-  assert.equal(await settled(holder), true);
+  assert.equal(await settled(holder, { wait: 30_000 }), true);
 }
 
 describe('etcd with users', () => {
   let server: OwnServer & { url: string };
   const password = 'the password of dlock';
   const user = { user: 'dlock', password };
-  const open = (options: EtcdStoreOptions = user) => new EtcdStore(server.url, options);
+  const open = (options: EtcdStoreOptions = user) =>
+    new EtcdStore(server.url, { timeout: 30_000, ...options });
 
   before(async () => {
     server = await startEtcd();

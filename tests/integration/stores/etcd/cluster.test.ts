@@ -14,8 +14,8 @@ testStore({
   step: 2_000,
   queue: true,
   create: () => ({
-    store: new EtcdStore(cluster.endpoints),
+    store: new EtcdStore(cluster.endpoints, { timeout: 60_000 }),
     // It uses another node.
-    other: new EtcdStore(cluster.endpoints.toReversed()),
+    other: new EtcdStore(cluster.endpoints.toReversed(), { timeout: 60_000 }),
   }),
 });

@@ -14,6 +14,7 @@ const claim = { keys: new LockKeys('dlock:', 'import', 'ab'), token };
 /** The part of etcd that an extension needs, with one key. */
 class FakeEtcd {
   revision = 1;
+  holder = token;
   /** The id of the lease of the key. */
   lease = '30';
   /** The lengths of the leases in seconds, by their ids. */
@@ -38,7 +39,7 @@ class FakeEtcd {
     );
     const header = { revision: `${this.revision + 1}` };
     const { revision, lease } = this;
-    const kvs = [{ key: 'x', value: encode(token), mod_revision: `${revision}`, lease }];
+    const kvs = [{ key: 'x', value: encode(this.holder), mod_revision: `${revision}`, lease }];
     if (!put) return { header, succeeded, responses: [{ response_range: { kvs } }] };
     if (!succeeded) return { header };
     this.revision += 1;
@@ -92,4 +93,11 @@ test('a lock is not lost if an earlier extension has replaced its lease meanwhil
   };
   assert.equal(await locks.extend(claim, 30_000), true);
   assert.equal(etcd.leases.get(etcd.lease), '30');
+});
+
+test('an extension that arrives late does not overwrite the next holder', async () => {
+  const finish = await beginLateExtension();
+  Object.assign(etcd, { holder: 'next', revision: 2 });
+  assert.equal(await finish(), false);
+  assert.equal(etcd.lease, '30');
 });

@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { tryAcquire } from 'dlock-js';
 import { EtcdStore, type EtcdStoreOptions } from 'dlock-js/etcd';
+import { errorOf } from '../../../../src/stores/etcd/answers.js';
 
-const url = 'http://127.0.0.1:2379';
+const url = 'http://127.0.0.1:1';
 
 test('endpoints are URLs with only a scheme, a host and a port', () => {
-  for (const endpoints of [url, `${url}/`, [url], ['https://a', 'https://[::1]:2379']]) {
+  for (const endpoints of [url, `${url}/`, [url], ['https://localhost:1', 'https://[::1]:2379']]) {
     assert.doesNotThrow(() => new EtcdStore(endpoints));
   }
   for (const [endpoints, said] of [
@@ -18,7 +19,7 @@ test('endpoints are URLs with only a scheme, a host and a port', () => {
     [[], /needs one URL or a list of them/],
     [undefined, /needs one URL or a list of them, not undefined/],
     [[url, 7], /not 7/],
-    [[url, 'https://b'], /all http: or all https:/],
+    [[url, 'https://localhost:1'], /all http: or all https:/],
   ] as const) {
     assert.throws(() => new EtcdStore(endpoints as string), { name: 'TypeError', message: said });
   }
@@ -58,4 +59,9 @@ test('unknown and invalid options are rejected', () => {
 test('a limit is rejected before any request', async () => {
   const attempt = tryAcquire(new EtcdStore(url), 'shared', { limit: 2 });
   await assert.rejects(attempt, { name: 'TypeError', message: /cannot share locks/ });
+});
+
+test('an error without a message is described by its fields', () => {
+  assert.match(errorOf({ error: { reason: 'denied' } }).message, /^unexpected answer.*error/);
+  assert.match(errorOf({ status: 403 }).message, /^unexpected answer.*status/);
 });
