@@ -4,6 +4,7 @@
  * @module dlock-js/etcd
  */
 import { randomBytes } from 'node:crypto';
+import type { WithDurations } from '../../base/duration.js';
 import type { Attempt, LockStore, News } from '../../store.js';
 import { checkMarkedRequest } from '../shared/requests.js';
 import type { Pair } from './answers.js';
@@ -47,7 +48,7 @@ export class EtcdStore implements LockStore {
    * @param endpoints one or more URLs of the same cluster, such as `http://127.0.0.1:2379`.
    * @throws TypeError or RangeError for invalid endpoints or options.
    */
-  constructor(endpoints: string | readonly string[], options?: EtcdStoreOptions) {
+  constructor(endpoints: string | readonly string[], options?: WithDurations<EtcdStoreOptions>) {
     const urls = readEndpoints(endpoints);
     const { ttl, timeout, prefix, tls, credentials } = readEtcdOptions(options);
     this.ttl = ttl;

@@ -1,5 +1,6 @@
 /** Checks the endpoints and options of an EtcdStore. No message contains a password. */
 import { checkOptions, requirements } from '../../base/arguments.js';
+import type { WithDurations } from '../../base/duration.js';
 import { shown } from '../../base/shown.js';
 import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
 import type { Credentials } from './login.js';
@@ -23,7 +24,7 @@ const prefixes = { allowed: /^\P{Cs}*$/u, rule: 'be well-formed' };
 const tlsOptions = ['ca', 'cert', 'key', 'passphrase', 'servername'];
 
 /** @throws TypeError or RangeError for invalid options. */
-export function readEtcdOptions(options: EtcdStoreOptions = {}) {
+export function readEtcdOptions(options: WithDurations<EtcdStoreOptions> = {}) {
   const common = readOptions(store, options, { maxTtl, prefix: prefixes, others: own });
   const { user, password, tls = {} } = options;
   const must = requirements(store);

@@ -3,6 +3,8 @@
  *
  * @module dlock-js/file
  */
+
+import type { WithDurations } from '../../base/duration.js';
 import { shown } from '../../base/shown.js';
 import type { Attempt, LockStore, News } from '../../store.js';
 import { CasLocks, type LockSnapshot } from '../shared/cas/cas-locks.js';
@@ -47,7 +49,7 @@ export class FileStore implements LockStore {
   readonly #locks: CasLocks;
 
   /** @throws TypeError or RangeError for an invalid path or invalid options. */
-  constructor(directory: string, options?: FileStoreOptions) {
+  constructor(directory: string, options?: WithDurations<FileStoreOptions>) {
     if (typeof directory !== 'string' || directory === '') {
       throw new TypeError(
         `FileStore needs the path of a directory, not ${directory === '' ? 'an empty one' : shown(directory)}`,

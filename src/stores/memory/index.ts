@@ -4,6 +4,7 @@
  * @module dlock-js/memory
  */
 import { clock } from '../../base/clock.js';
+import type { WithDurations } from '../../base/duration.js';
 import type { Attempt, LockStore, News } from '../../store.js';
 import { QueuedLock } from '../shared/cas/queued-lock.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
@@ -33,7 +34,7 @@ export class MemoryStore implements LockStore {
   readonly #mint = () => ++this.#fence;
 
   /** @throws TypeError or RangeError for invalid options. */
-  constructor(options?: MemoryStoreOptions) {
+  constructor(options?: WithDurations<MemoryStoreOptions>) {
     const { ttl, timeout } = readOptions('MemoryStore', options);
     this.ttl = ttl;
     this.timeout = timeout;

@@ -55,7 +55,7 @@ export async function acquireMajority(
     const answerTime = await awaitMajority(poll, majority);
     maxPauses ??= growingPauses(answerTime * members.length, maxTime / 2);
     const maxPause = maxPauses.next().value;
-    await hearRest(poll, answerTime, isLast ? Infinity : maxPause);
+    await awaitRest(poll, answerTime, isLast ? Infinity : maxPause);
     if (poll.isWon) return { granted: true };
     if (poll.isFailed || (isLast && !poll.isLost)) throw poll.undecided();
     const { yes, no } = poll;
@@ -78,16 +78,16 @@ async function awaitMajority(poll: Poll<Member, Attempt>, majority: number): Pro
 }
 
 /**
- * Waits until the poll is decided, for `patience` milliseconds at most. Unless it is won, members that have not
+ * Waits until the poll is decided, for `limit` milliseconds at most. Unless it is won, members that have not
  * answered then get another `answerTime`: waiting for a grant costs less than releasing one that arrives later.
  */
-async function hearRest(
+async function awaitRest(
   poll: Poll<Member, Attempt>,
   answerTime: number,
-  patience: number,
+  limit: number,
 ): Promise<void> {
   const isOver = () => poll.isWon || poll.isFailed;
-  await poll.until(() => isOver() || poll.isLost, patience);
+  await poll.until(() => isOver() || poll.isLost, limit);
   await poll.until(isOver, answerTime);
 }
 

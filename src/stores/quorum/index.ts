@@ -4,6 +4,7 @@
  * @module dlock-js/quorum
  */
 import { clock, idlePause } from '../../base/clock.js';
+import type { WithDurations } from '../../base/duration.js';
 import { shown } from '../../base/shown.js';
 import type { Attempt, LockStore } from '../../store.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
@@ -59,7 +60,7 @@ export class QuorumStore implements LockStore {
    * @throws TypeError unless `stores` is a list of different stores, with at least one.
    * @throws TypeError or RangeError for invalid options.
    */
-  constructor(stores: readonly LockStore[], options?: QuorumStoreOptions) {
+  constructor(stores: readonly LockStore[], options?: WithDurations<QuorumStoreOptions>) {
     checkStores(stores);
     const limits = stores.flatMap(({ maxTtl }) => maxTtl ?? []);
     if (limits.length > 0) this.maxTtl = Math.min(...limits);
