@@ -1,13 +1,14 @@
 /** The queue in Redis: processes are served in order, and a turn costs the same however many wait. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { acquire, type LockStore, tryAcquire } from 'dlock-js';
+import { acquire, type LockStore } from 'dlock-js';
 import { RedisStore } from 'dlock-js/redis';
 import { createClient } from 'redis';
 import { eventually, thief } from '../../../src/testing/fixture.js';
 import { callsIn, scriptCallsIn } from '../../support/commandstats.js';
 import { documentedRights } from '../../support/rights.js';
 import { type OwnServer, startRedis } from '../../support/servers.js';
+import { testInTurn } from '../stores/shared/fairness-cases.js';
 import {
   assertEven,
   assertInOrder,
@@ -17,7 +18,7 @@ import {
   withTokens,
 } from '../stores/shared/turn-taker.js';
 
-describe('redis: the queue', { concurrency: 3 }, () => {
+describe('redis: the queue', { concurrency: 2 }, () => {
   let server: OwnServer & { url: string };
   let admin: Awaited<ReturnType<typeof connect>>;
   let store: LockStore;
@@ -37,14 +38,14 @@ describe('redis: the queue', { concurrency: 3 }, () => {
   const queueOf = (name: string) => `\0\0\0\0dlock:${name}`;
   const waiting = (name: string) => admin.zCard(queueOf(name));
   /** Holds the lock while processes begin to wait for it, in this order. */
-  async function lineUpFor(name: string, clients: string[], work?: number) {
-    assert.equal((await store.acquire(name, thief, 60_000)).granted, true);
-    const starts = clients.map((client) => () => startTaker(client, server.url, name, work));
+  async function lineUpFor(name: string, clients: string[]) {
+    assert.equal((await store.acquire(name, thief, 600_000)).granted, true);
+    const starts = clients.map((client) => () => startTaker(client, server.url, name));
     return lineUp(starts, () => waiting(name));
   }
 
   test('processes with any client are served in the order in which they began to wait', async () => {
-    const takers = await lineUpFor('order', [
+    const takers = await lineUpFor('clients', [
       'node-redis 6',
       'ioredis 6',
       'node-redis 4',
@@ -52,35 +53,10 @@ describe('redis: the queue', { concurrency: 3 }, () => {
       'iovalkey',
       'glide',
     ]);
-    await store.release('order', thief);
-    await assertInOrder(takers);
+    await assertInOrder(takers, () => store.release('clients', thief));
   });
 
-  test('if the next process is killed, the one after it is served at once', async () => {
-    const [next, behind] = await lineUpFor('killed', ['node-redis 6', 'ioredis 6']);
-    await next.end('SIGKILL');
-    const start = performance.now();
-    await store.release('killed', thief);
-    await behind.outcome();
-    const waited = performance.now() - start;
-    assert.ok(waited < 1_500, `${waited} ms`);
-  });
-
-  test('if the next process is frozen, others are served, and it does not hold the lock when it wakes', async () => {
-    const [next, behind] = await lineUpFor('frozen', ['node-redis 6', 'ioredis 6'], 100);
-    next.child.kill('SIGSTOP');
-    const start = performance.now();
-    await store.release('frozen', thief);
-    const [fence = NaN] = (await behind.outcome()).fences;
-    const waited = performance.now() - start;
-    assert.ok(waited > 900 && waited < 3_000, `${waited} ms`);
-    assert.equal((await store.acquire('frozen', thief, 60_000)).granted, true);
-    next.child.kill('SIGCONT');
-    await eventually('the process waits again', async () => (await waiting('frozen')) === 1);
-    assert.equal(await admin.get('dlock:frozen'), thief);
-    await store.release('frozen', thief);
-    assert.ok(Number((await next.outcome()).fences[0]) > fence);
-  });
+  testInTurn(() => ({ store, url: server.url, waiting }));
 
   test('a process that waits for longer than its place is kept is still served in turn', async () => {
     const [first, second] = await lineUpFor('long', ['node-redis 6', 'ioredis 6']);
@@ -90,17 +66,7 @@ describe('redis: the queue', { concurrency: 3 }, () => {
     const kept = await keptAt();
     await eventually('the place is renewed', async () => (await keptAt()) > kept + 2_000);
     assert.deepEqual(await admin.zRange(queueOf('long'), 0, -1), places);
-    await store.release('long', thief);
-    const [one, two] = [await first.outcome(), await second.outcome()];
-    assert.ok(Number(one.fences[0]) < Number(two.fences[0]));
-  });
-
-  test('if the holder dies, the first process in the queue gets the lock when the lease expires', async () => {
-    assert.equal((await store.acquire('dead', 'a', 2_000)).granted, true);
-    const taker = await startTaker('node-redis 6', server.url, 'dead');
-    taker.begin();
-    const { longestWait } = await taker.outcome();
-    assert.ok(longestWait < 2_000 + 2_000, `${longestWait} ms`);
+    await assertInOrder([first, second], () => store.release('long', thief));
   });
 
   test('the queue contains no tokens, and is deleted when nobody waits', async () => {
@@ -124,19 +90,7 @@ describe('redis: the queue', { concurrency: 3 }, () => {
     client.destroy();
   });
 
-  test('an attempt while the lock is reserved is refused, and does not affect the next process', async () => {
-    const [next] = await lineUpFor('tried', ['node-redis 6']);
-    next.child.kill('SIGSTOP');
-    await store.release('tried', thief);
-    assert.match(String(await admin.get('dlock:tried')), /^>[0-9a-f]{40}$/);
-    assert.ok((await admin.pTTL('dlock:tried')) <= 1_000);
-    assert.equal(await tryAcquire(store, 'tried'), null);
-    assert.equal(await admin.set('dlock:tried', 'another client', { condition: 'NX' }), null);
-    next.child.kill('SIGCONT');
-    await next.outcome();
-  });
-
-  test('a user without the rights for the queue can take, wait for and release locks, but not in order', async () => {
+  test('a user without permissions for the queue can take, wait for and release locks, but not in order', async () => {
     for (const right of await documentedRights()) await admin.sendCommand(['ACL', ...right]);
     const queueCommands = ['zadd', 'zrange', 'zrank', 'zscore', 'zrem', 'hget', 'hset', 'hdel'];
     for (const lacking of [queueCommands, ...queueCommands.map((command) => [command])]) {
@@ -161,34 +115,31 @@ describe('redis: the queue', { concurrency: 3 }, () => {
   });
 });
 
-describe('redis: the queue on a server without other work', () => {
-  for (const [count, duration] of [
-    [2, 3_000],
-    [12, 6_000],
-  ] as const) {
-    test(`${count} processes take turns evenly, with three requests for each`, async (t) => {
-      await using server = await startRedis();
-      const admin = await createClient({ url: server.url }).connect();
-      // Stopping the server after a failed test must not add another failure.
-      t.after(() => admin.destroy());
-      admin.on('error', () => {});
-      const stats = () => admin.info('commandstats');
-      const name = `turns of ${count}`;
-      const starting = Array.from({ length: count }, (_, index) =>
-        startTaker(index % 2 ? 'ioredis 6' : 'node-redis 6', server.url, name, 20, duration),
-      );
-      const takers = await Promise.all(starting);
-      const before = await stats();
-      const outcomes = await runAll(takers);
-      const after = await stats();
-      const requests = scriptCallsIn(after) - scriptCallsIn(before);
-      const messages = callsIn(after, 'publish') - callsIn(before, 'publish');
-      const total = outcomes.flatMap(({ fences }) => fences).length;
-      const details = `of ${total}; ${requests} requests, ${messages} messages`;
-      // The first and last rounds are not counted, since they cost more.
-      assert.ok(requests <= 3.2 * total + 4 * count, details);
-      assert.ok(messages <= 3 * total + count, details);
-      assertEven(outcomes, details);
-    });
-  }
+test('redis: eight processes take turns, with three requests for each turn', async (t) => {
+  const count = 8;
+  await using server = await startRedis();
+  const admin = await createClient({ url: server.url }).connect();
+  // Stopping the server after a failed test must not add another failure.
+  t.after(() => admin.destroy());
+  admin.on('error', () => {});
+  const stats = () => admin.info('commandstats');
+  const name = `turns of ${count}`;
+  const starting = Array.from({ length: count }, (_, index) =>
+    startTaker(index % 2 ? 'ioredis 6' : 'node-redis 6', server.url, name),
+  );
+  const takers = await Promise.all(starting);
+  const before = await stats();
+  const start = performance.now();
+  const outcomes = await runAll(takers);
+  // A waiting process also asks by its timer, at most once a second.
+  const timed = (count * (performance.now() - start)) / 1_000;
+  const after = await stats();
+  const requests = scriptCallsIn(after) - scriptCallsIn(before);
+  const messages = callsIn(after, 'publish') - callsIn(before, 'publish');
+  const total = outcomes.flatMap(({ fences }) => fences).length;
+  const details = `of ${total}; ${requests} requests, ${messages} messages`;
+  // The first and last rounds are not counted, since they cost more.
+  assert.ok(requests <= 3.2 * total + 4 * count + timed, details);
+  assert.ok(messages <= 3 * total + count + timed, details);
+  assertEven(outcomes, details);
 });

@@ -53,22 +53,20 @@ export function startLeader(test: TestContext, reign: Reign, ...args: string[]) 
   const child = startWorker(file, ...args);
   test.after(() => child.kill('SIGKILL'));
   const count = { refused: 0, begins: 0, leads: 0, ends: 0 };
+  const fences = new Set<number>();
   let mostBodies = 0;
   child.on('message', (told: Told) => {
     count[told.event] += 1;
     if (told.event === 'leads') reign.note(told.fence, told.at);
+    if (told.event === 'leads') fences.add(told.fence);
     if (told.event === 'begins') mostBodies = Math.max(mostBodies, told.bodies);
   });
   return {
     child,
     /** Resolves once the process has been refused, and waits. */
     waits: () => eventually('the process waits to lead', () => count.refused > 0, patience),
-    /** Resolves once the process leads for the nth time, to the milliseconds that this took. */
-    async leads(nth = 1): Promise<number> {
-      const start = performance.now();
-      await eventually(`term ${nth} begins`, () => count.begins >= nth, patience);
-      return performance.now() - start;
-    },
+    /** Resolves once the process leads for the nth time. */
+    leads: (nth = 1) => eventually(`term ${nth} begins`, () => fences.size >= nth, patience),
     /** Resolves once its first body has ended. */
     ends: () => eventually('the first body has ended', () => count.ends > 0, patience),
     /** Tells the process to return from its body, and to exit. */

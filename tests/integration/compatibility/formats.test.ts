@@ -9,6 +9,8 @@ import type { LockStore } from 'dlock-js';
 import { DynamoStore, schema } from 'dlock-js/dynamodb';
 import { MongoStore } from 'dlock-js/mongodb';
 import { MongoClient } from 'mongodb';
+import { isFree } from '../../../src/testing/fixture.js';
+import { Validity } from '../../../src/testing/timing.js';
 import { localConfig, startDynamodb } from '../../support/servers/dynamodb.js';
 import { startMongodb, withoutMongodb } from '../../support/servers/mongodb.js';
 
@@ -99,8 +101,8 @@ for (const [title, open, skip] of [
   ['MongoDB', openMongodb, withoutMongodb],
 ] as const) {
   describe(`the format of ${title}`, { skip }, () => {
-    test('is understood as it was written', async () => {
-      const { store, write } = await open();
+    test('is understood as it was written, and still has the same fields', async () => {
+      const { store, write, fields, fieldsOf } = await open();
       await write();
       for (const name of ['alone', 'shared']) {
         assert.equal((await store.acquire(name, waiter, long)).granted, false);
@@ -112,18 +114,15 @@ for (const [title, open, skip] of [
         assert.equal(await store.release(name, holder), true);
         assert.equal(await store.release(name, holder), false);
       }
+      const reservation = new Validity(1_000);
       assert.equal(await store.release('shared', reader), true);
-      assert.equal(
-        (await store.acquire('shared', holder, long)).granted,
-        false,
+      assert.ok(
+        !(await isFree(store, 'shared')) || reservation.mayHaveEnded,
         'a process is waiting',
       );
       const next = await store.acquire('shared', waiter, long);
       assert.ok(next.granted && Number(next.fence) > fence);
-    });
 
-    test('still has the same fields', async () => {
-      const { store, fields, fieldsOf } = await open();
       await store.acquire('import', holder, long);
       assert.deepEqual(await fieldsOf('import'), fields.held);
       await store.release('import', holder);

@@ -23,7 +23,10 @@ for (const [library, other] of Object.entries(onSeveralServers)) {
       theirs = servers.map((server) => connectIoredis(server.url));
       const open = (url: string) => connected(clients['node-redis 6'](url));
       opened = await Promise.all(servers.map(({ url }) => open(url)));
-      store = new QuorumStore(opened.map((each) => each.createStore({ prefix, timeout: 1_000 })));
+      store = new QuorumStore(
+        opened.map((each) => each.createStore({ prefix })),
+        { timeout: 15_000 },
+      );
     });
     after(async () => {
       for (const each of theirs) each.disconnect();

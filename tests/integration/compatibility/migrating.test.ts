@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { acquire, type DlockEvents, locked, once, tryAcquire, tryAcquireAll } from 'dlock-js';
 import { Redis } from 'ioredis';
 import { eventually } from '../../../src/testing/fixture.js';
+import { Validity } from '../../../src/testing/timing.js';
 import { redisClients } from '../../support/clients.js';
 import { sharedRedis } from '../../support/servers.js';
 import { connectIoredis, onOneServer } from './other-libraries.js';
@@ -22,8 +23,8 @@ let names = 0;
 const newName = () => `migrating ${process.pid} ${++names}`;
 
 const long = 60_000;
-/** A ttl that passes during a test. On a busy machine, an answer may take a second. */
-const short = 2_500;
+/** A ttl that passes during a test. On a busy machine, an answer may take seconds. */
+const short = 5_000;
 
 /** Resolves once a lease on `name` has been renewed this many times. */
 function renewals(name: string, times: number): Promise<void> {
@@ -46,11 +47,14 @@ const clients = await Promise.all(
 );
 after(() => Promise.all(clients.map(([, opened]) => opened[Symbol.asyncDispose]())));
 
-const pairs = Object.entries(onOneServer).flatMap(([library, other]) =>
-  clients.map(([client, opened]) => ({ library, other, client, opened })),
+/** Each client meets one of the libraries: all clients send the same scripts. */
+const pairs = Object.entries(onOneServer).flatMap(([library, other], position, all) =>
+  clients
+    .filter((_, index) => index % all.length === position)
+    .map(([client, opened]) => ({ library, other, client, opened })),
 );
 
-describe('on one server', { concurrency: 5 }, () => {
+describe('on one server', { concurrency: true }, () => {
   for (const { library, other, client, opened } of pairs) {
     const options = { concurrency: 10 };
     describe(`${library} and Dlock with ${client}`, options, () => {
@@ -69,7 +73,7 @@ describe('on one server', { concurrency: 5 }, () => {
         assert.equal(await probe.get(prefix + name), old.value);
         assert.equal(await tryAcquire(store, name), null);
         assert.equal(await tryAcquire(store, name, { limit: Infinity }), null);
-        assert.equal(await tryAcquireAll(store, ['free', name]), null);
+        assert.equal(await tryAcquireAll(store, [`${name} free`, name]), null);
         assert.deepEqual(await locked(store, name, () => 1), { ran: false, reason: 'held' });
         assert.deepEqual(await once(store, name, 'a period', () => 1), {
           ran: false,
@@ -163,9 +167,10 @@ describe('on one server', { concurrency: 5 }, () => {
         const [token, next] = ['a'.repeat(32), 'b'.repeat(32)];
         await store.acquire(name, token, long);
         assert.equal((await store.acquire(name, next, long, 30_000)).granted, false);
+        const reservation = new Validity(1_000);
         assert.equal(await store.release(name, token), true);
-        if ((await probe.pttl(prefix + name)) > 500) assert.equal(await tryTheirs(name), null);
         const old = await other.lock(theirs, name, long);
+        assert.ok(reservation.mayHaveEnded);
         assert.equal((await store.acquire(name, next, long)).granted, false);
         assert.notEqual(await old.release(), false);
       });

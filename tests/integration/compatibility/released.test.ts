@@ -8,6 +8,7 @@ import { FileStore } from 'dlock-js/file';
 import { RedisStore } from 'dlock-js/redis';
 import { createClient } from 'redis';
 import { altered, eventually } from '../../../src/testing/fixture.js';
+import { Validity } from '../../../src/testing/timing.js';
 import { loadReleased, type Version, whyNotReleased } from '../../support/released.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import { sharedRedis } from '../../support/servers.js';
@@ -69,9 +70,11 @@ for (const [place, open] of Object.entries(stores)) {
           );
           await eventually('it has its place', () => hasPlace);
         }
+        const reservation = new Validity(1_000);
         await holder.release();
         await Promise.all(turns);
-        assert.deepEqual(served, [0, 1, 2]);
+        // A waiter that stalls misses its reservation.
+        assert.ok(`${served}` === '0,1,2' || reservation.mayHaveEnded, `${served}`);
       });
 
       test('a lease can be handed over to the other version', async () => {

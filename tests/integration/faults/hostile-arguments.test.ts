@@ -3,8 +3,7 @@
  * its own. DLOCK_FUZZ_RUNS sets the number of runs of each kind.
  */
 import assert from 'node:assert/strict';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import {
@@ -28,11 +27,14 @@ import { MemcacheClient } from 'memcache-client';
 import { createClient } from 'redis';
 import { readArguments } from '../../../src/cli/arguments.js';
 import { UsageError } from '../../../src/open/errors.js';
-import { placesOf, secretsOf } from '../../../src/open/store-url.js';
+import { targetsOf } from '../../../src/open/store-url.js';
 import { altered, thief } from '../../../src/testing/fixture.js';
+import { temporaryDirectory } from '../../support/servers/directories.js';
 import { singleServers } from './kinds.js';
 
 const runs = Number(process.env.DLOCK_FUZZ_RUNS ?? 200);
+// A short run always tries the same inputs.
+if (!process.env.DLOCK_FUZZ_RUNS) fc.configureGlobal({ seed: 1 });
 
 /** A store that counts its requests, and grants all of them. */
 function countingStore(options: object = {}) {
@@ -192,7 +194,10 @@ describe('random arguments', () => {
   });
 
   test('clients and options of stores', () => {
-    const [redis, memcache] = [createClient(), new MemcacheClient({ server: '127.0.0.1:1' })];
+    const [redis, memcache] = [
+      createClient({ socket: { port: 1 } }),
+      new MemcacheClient({ server: '127.0.0.1:1' }),
+    ];
     const options = fc.oneof(
       anything,
       fc.record({ prefix: anything, ttl: time, timeout: time }, { requiredKeys: [] }),
@@ -248,7 +253,7 @@ describe('random arguments', () => {
     const property = fc.property(fc.array(word), url, (words, url) => {
       for (const read of [
         () => readArguments(words, { DLOCK_STORE: url }),
-        () => placesOf(url).map((place) => [place.name, place.identities()]),
+        () => targetsOf(url).map((place) => [place.name, place.identities()]),
       ]) {
         try {
           read();
@@ -257,7 +262,6 @@ describe('random arguments', () => {
           assert.ok(!/\n/.test(error.message), 'one line');
         }
       }
-      secretsOf(url);
     });
     fc.assert(property, { numRuns: runs });
   });
@@ -314,9 +318,8 @@ describe('names can be any text', { concurrency: true }, () => {
   }
 
   test('file: different names are different locks, all inside the directory', async () => {
-    const root = await mkdtemp(join(tmpdir(), 'dlock-names-'));
+    const root = temporaryDirectory();
     await assertDistinct(new FileStore(join(root, 'inner')));
     assert.deepEqual(await readdir(root), ['inner']);
-    await rm(root, { recursive: true });
   });
 });

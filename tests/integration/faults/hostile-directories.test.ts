@@ -9,6 +9,8 @@ import { FileStore } from 'dlock-js/file';
 import fc from 'fast-check';
 
 const runs = Number(process.env.DLOCK_FUZZ_RUNS ?? 20);
+// A short run always tries the same inputs.
+if (!process.env.DLOCK_FUZZ_RUNS) fc.configureGlobal({ seed: 1 });
 
 const root = await mkdtemp(join(tmpdir(), 'dlock-hostile-'));
 // Releases after a failed request are still repeated in the background.
@@ -23,7 +25,7 @@ async function storeAmong(files: string[]) {
   const lock = join(directory, 'import');
   await mkdir(lock, { recursive: true });
   for (const file of files) await writeFile(join(lock, file), '');
-  return { directory, lock, store: new FileStore(directory, { timeout: 2_000 }) };
+  return { directory, lock, store: new FileStore(directory, { timeout: 30_000 }) };
 }
 
 const number = fc.oneof(
@@ -53,8 +55,8 @@ describe('file: foreign entries in the directory', () => {
   test('in the directory of a lock: the result is an answer or a StoreError, never two holders', async () => {
     const property = fc.asyncProperty(fc.array(fileName, { maxLength: 5 }), async (files) => {
       const { store } = await storeAmong(files);
-      const first = await tryAcquire(store, 'import', { ttl: 5_000 }).catch(assertStoreError);
-      const second = await tryAcquire(store, 'import', { ttl: 5_000 }).catch(assertStoreError);
+      const first = await tryAcquire(store, 'import', { ttl: 60_000 }).catch(assertStoreError);
+      const second = await tryAcquire(store, 'import', { ttl: 60_000 }).catch(assertStoreError);
       assert.ok(!first || !second, 'two leases are held at once');
       if (!first) return;
       await first.extend();
@@ -75,7 +77,7 @@ describe('file: foreign entries in the directory', () => {
   }
 
   test('thousands of entries beside the locks, and in the directory of one', async () => {
-    const rubbish = Array.from({ length: 3_000 }, (_, index) => `rubbish ${index}`);
+    const rubbish = Array.from({ length: 1_000 }, (_, index) => `rubbish ${index}`);
     const { directory, store } = await storeAmong(['1,1,0,', ...rubbish]);
     for (const file of rubbish) await writeFile(join(directory, file), '');
     await using lease = await tryAcquire(store, 'import');
@@ -96,7 +98,7 @@ describe('file: foreign entries in the directory', () => {
 
   test('a directory or a link in the place of a state counts as a state, since only its name matters', async () => {
     const { lock, store } = await storeAmong([]);
-    await symlink('/etc/hostname', join(lock, '7,7,0,'));
+    await symlink(root, join(lock, '7,7,0,'));
     const lease = await tryAcquire(store, 'import');
     assert.ok(Number(lease?.fence) > 7);
     assert.equal(await lease?.release(), true);

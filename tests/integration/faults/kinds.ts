@@ -34,43 +34,23 @@ export interface OpenStore extends AsyncDisposable {
   readonly store: LockStore;
 }
 
+const onRedis = (name: string, client: Parameters<typeof openOne>[0]): StoreKind => ({
+  name,
+  protocol: resp,
+  step: 1,
+  queuesOffline: true,
+  resends: false,
+  wakes: true,
+  limits: [1, 3],
+  servers: 1,
+  startServer: startRedis,
+  open: ([port], options) => openOne(client, `redis://127.0.0.1:${port}`, options),
+});
+
 export const singleServers: StoreKind[] = [
-  {
-    name: 'redis',
-    protocol: resp,
-    step: 1,
-    queuesOffline: true,
-    resends: false,
-    wakes: true,
-    limits: [1, 3],
-    servers: 1,
-    startServer: startRedis,
-    open: ([port], options) => openOne('node-redis 6', `redis://127.0.0.1:${port}`, options),
-  },
-  {
-    name: 'ioredis',
-    protocol: resp,
-    step: 1,
-    queuesOffline: true,
-    resends: true,
-    wakes: true,
-    limits: [1, 3],
-    servers: 1,
-    startServer: startRedis,
-    open: ([port], options) => openOne('ioredis 6', `redis://127.0.0.1:${port}`, options),
-  },
-  {
-    name: 'valkey-glide',
-    protocol: resp,
-    step: 1,
-    queuesOffline: false,
-    resends: false,
-    wakes: true,
-    limits: [1, 3],
-    servers: 1,
-    startServer: startRedis,
-    open: ([port], options) => openOne('glide', `redis://127.0.0.1:${port}`, options),
-  },
+  onRedis('redis', 'node-redis 6'),
+  { ...onRedis('ioredis', 'ioredis 6'), resends: true },
+  { ...onRedis('valkey-glide', 'glide'), queuesOffline: false },
   {
     name: 'memcache',
     protocol: memcached,
@@ -89,15 +69,10 @@ export const singleServers: StoreKind[] = [
 export const storeKinds: StoreKind[] = [
   ...singleServers,
   {
-    name: 'quorum',
-    protocol: resp,
-    step: 1,
+    ...onRedis('quorum', 'node-redis 6'),
     queuesOffline: false, // some of the three do, at random
-    resends: false,
-    wakes: true,
     limits: [1, Infinity],
     servers: 3,
-    startServer: startRedis,
     open: openQuorum,
   },
 ];
@@ -147,7 +122,7 @@ async function openQuorum(ports: readonly number[], options?: StoreOptions): Pro
   return {
     store: new QuorumStore(
       members.map(({ store }) => store),
-      options,
+      { timeout: 15_000, ...options },
     ),
     async [Symbol.asyncDispose]() {
       for (const member of members) await member[Symbol.asyncDispose]();

@@ -1,7 +1,6 @@
 /** Networks and servers that fail while a lease is held: its loss is reported in time, or it is not lost. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { LeaseLostError, StoreError, tryAcquire } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
 import { RedisStore } from 'dlock-js/redis';
@@ -30,13 +29,13 @@ function testNetwork(kind: StoreKind): void {
   for (const [what, fail] of Object.entries(failures)) {
     test(`${what}: the loss is reported before another client can take the lock, which then keeps it`, async () => {
       await using proxy = await scene.startProxy();
-      await using mine = await open(proxy.ports, { ttl: 900, timeout: 2_000 });
+      await using mine = await open(proxy.ports, { ttl: 4_000 });
       const lease = await tryAcquire(mine.store, what);
       assert.ok(lease);
       const { signal } = lease;
       fail(proxy);
       await takeWhenFree(scene.direct, what, thief, ({ granted }) => {
-        if (granted) assert.equal(signal.aborted, true, 'two leases are held at once');
+        if (granted) assert.ok(!lease.held && signal.aborted, 'two leases are held at once');
       });
       assert.ok(signal.reason instanceof LeaseLostError);
       proxy.thaw();
@@ -49,26 +48,26 @@ function testNetwork(kind: StoreKind): void {
 
   test('a failure that ends before the deadline does not end the lease', async () => {
     await using proxy = await scene.startProxy();
-    await using mine = await open(proxy.ports, { ttl: 6_000 });
+    await using mine = await open(proxy.ports, { ttl: 9_000 });
     const lease = await tryAcquire(mine.store, 'short outage');
     assert.ok(lease);
     proxy.freeze();
-    await eventually('a renewal is late', () => lease.remaining < 3_000);
+    await eventually('a renewal is late', () => lease.remaining < 5_500);
     proxy.cut();
     proxy.thaw();
-    await eventually('the lease is renewed', () => lease.remaining > 4_000);
+    await eventually('the lease is renewed', () => lease.remaining > 5_500);
     await assertTaken(scene.direct, 'short outage');
     assert.equal(await lease.release(), true);
   });
 
   test('with slow answers, leases are still taken, renewed and released', async () => {
     await using proxy = await scene.startProxy();
-    await using mine = await open(proxy.ports, { ttl: 2_000 });
+    await using mine = await open(proxy.ports, { ttl: 6_000 });
     proxy.delay('replies', 100);
     const lease = await tryAcquire(mine.store, 'slow');
     assert.ok(lease);
-    await delay(3_000);
-    assert.equal(lease.held, true);
+    await eventually('a renewal is sent', () => proxy.count(kind.protocol.extend) > 0);
+    await lease.extend();
     assert.equal(await lease.release(), true);
   });
 }
@@ -77,7 +76,7 @@ describe('servers without free memory', { concurrency: true }, () => {
   test('redis with eviction: the next renewal reports the loss', async () => {
     await using server = await startRedis();
     const client = await createClient({ url: server.url }).connect();
-    const lease = await tryAcquire(new RedisStore(client), 'import', { ttl: 3_000 });
+    const lease = await tryAcquire(new RedisStore(client), 'import', { ttl: 9_000 });
     assert.ok(lease);
     const { signal } = lease;
     await client.configSet('maxmemory-policy', 'allkeys-random');

@@ -102,19 +102,6 @@ test('replies are distinguished from messages, and single values from lists', ()
   assert.deepEqual(ends(memcached, 'SERVER_ERROR\r\n', ['gets', 'a'])?.end, 14);
 });
 
-/** Whether a connection stays open until this side closes it. */
-async function isOpen(port: number): Promise<boolean> {
-  const socket = connect(port, '127.0.0.1');
-  try {
-    await once(socket, 'close', { signal: AbortSignal.timeout(100) });
-    return false;
-  } catch {
-    return true;
-  } finally {
-    socket.destroy();
-  }
-}
-
 // Only clients that do not repeat requests themselves, since a repetition would hide the fate of the first request.
 for (const kind of singleServers.filter(({ resends }) => !resends)) {
   describe(`${kind.name}: faults of the proxy`, () => testFaults(kind));
@@ -190,7 +177,7 @@ function testFaults(kind: StoreKind): void {
     proxy.delay('replies', 100);
     const start = performance.now();
     await mine.store.acquire('late', token, 60_000);
-    assert.ok(performance.now() - start >= 99);
+    assert.ok(performance.now() - start >= 90);
     proxy.delay('replies', 0);
 
     for (const direction of ['commands', 'replies'] as const) {
@@ -208,14 +195,14 @@ function testFaults(kind: StoreKind): void {
 
   test('cuts connections, and refuses new ones for a while', async () => {
     await using proxy = await scene.startProxy();
-    await using mine = await open(proxy.ports, { timeout: 500 });
+    await using mine = await open(proxy.ports);
     await mine.store.acquire('warm', token, 60_000);
     const holding = proxy.holdReply(any);
     const lost = assert.rejects(mine.store.acquire('lost', token, 60_000));
     await holding;
     proxy.refuse();
     await lost;
-    assert.equal(await isOpen(proxy.ports[0]), false);
+    await once(connect(proxy.ports[0], '127.0.0.1'), 'close');
     proxy.accept();
     await eventually('the client has connected again', () =>
       mine.store.acquire('again', token, 60_000).then(

@@ -1,13 +1,9 @@
-/** Adopts the lease whose ticket comes on stdin, works for a while, and releases it. Argument: store URL. */
-import { text } from 'node:stream/consumers';
-import { setTimeout as delay } from 'node:timers/promises';
+import { once } from 'node:events';
 import { adopt } from 'dlock-js';
 import { openStore } from '../../../support/stores.js';
 
-const { store, close } = await openStore(process.argv[2] ?? '');
-{
-  await using lease = await adopt(store, JSON.parse(await text(process.stdin)));
-  process.stdout.write(`${lease ? `adopted ${lease.fence}` : 'too late'}\n`);
-  if (lease) await delay(Number(process.argv[3]), undefined, { signal: lease.signal });
-}
-await close();
+const [url = '', ticket = ''] = process.argv.slice(2);
+const lease = await adopt((await openStore(url)).store, JSON.parse(ticket));
+process.send?.(lease ? `adopted ${lease.fence}` : 'too late');
+await once(process, 'message');
+process.exit((await lease?.release()) ? 0 : 1);

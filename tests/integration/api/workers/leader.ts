@@ -13,7 +13,7 @@ const [client = '', url = '', name = '', ttl = ''] = process.argv.slice(2);
 const tell = (told: Told) => process.send?.(told);
 
 const store = client
-  ? (await clients[client as keyof typeof clients](url)).createStore({ timeout: 1_000 })
+  ? (await clients[client as keyof typeof clients](url)).createStore()
   : (await openStore(url)).store;
 subscribe('refused', () => tell({ event: 'refused' }));
 

@@ -29,28 +29,27 @@ const [mine, others] = [await openStore(url), await openStore(url)];
 const renewed = await tryAcquire(mine.store, `${name}, renewed`, { ttl: Number(ttl) });
 const lease = await tryAcquire(mine.store, name, { ttl: Number(ttl), renew: false });
 if (!lease || !renewed) throw new Error(`${name} should be free`);
-let toldAfter = Infinity;
+const { signal } = lease;
 const start = clocks.monotonic();
-lease.signal.addEventListener('abort', () => {
-  toldAfter = clocks.monotonic() - start;
-});
 
 events[event]?.();
 const heldAtOnce = lease.held;
 
 // A FileStore uses the wall clock of the machine. After that was set back, no lock expires for an hour.
-const end = start + 2 * Number(ttl) + 2_500;
+const expires = event !== 'back' || !url.startsWith('file:');
+const end = start + Number(ttl) + 500;
 let taken = false;
 let heldWhenTaken = false;
-while (!taken && clocks.monotonic() < end) {
+while (!taken && clocks.monotonic() < end + (expires ? 30_000 : 0)) {
   taken = (await others.store.acquire(name, 'f'.repeat(32), hour)).granted;
   heldWhenTaken = taken && lease.held;
   await new Promise((resolve) => setTimeout(resolve, 10));
 }
 while (clocks.monotonic() < end) await new Promise((resolve) => setTimeout(resolve, 50));
+const isReported = signal.aborted;
 const renewedHeld = renewed.held;
 const released = [await lease.release(), await renewed.release()];
-process.send?.({ heldAtOnce, taken, heldWhenTaken, toldAfter, renewedHeld, released });
+process.send?.({ heldAtOnce, taken, heldWhenTaken, isReported, renewedHeld, released });
 await mine.close();
 await others.close();
 process.disconnect();

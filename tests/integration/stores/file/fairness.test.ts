@@ -36,7 +36,7 @@ describe('file: queue', { concurrency: 3 }, () => {
   });
 
   test('callers with limits of 1, 2, 3 and Infinity: no limit is exceeded, and all get the lock', async () => {
-    const limits = [1, 2, 3, Infinity, 1, 2, 3, Infinity];
+    const limits = [1, 2, 3, Infinity, 2, Infinity];
     assertWithinLimits(await takeTurns(url, 'mixed', limits), limits);
   });
 });

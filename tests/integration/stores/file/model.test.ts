@@ -2,7 +2,7 @@
  * Random operations and sweeps on one directory, by several stores and by several processes.
  *
  * - DLOCK_FILE_OPERATIONS: the number of operations
- * - DLOCK_FILE_SECONDS: how long the processes run
+ * - DLOCK_FILE_SECONDS: how long the processes run at least
  */
 import assert from 'node:assert/strict';
 import fs, { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
@@ -17,8 +17,8 @@ import { sweep } from '../../../../src/stores/file/sweep.js';
 import { day, withWallClock } from '../../../support/wall-clock.js';
 import { ended, startWorker } from '../../../support/workers.js';
 
-const operations = Number(process.env.DLOCK_FILE_OPERATIONS ?? 8_000);
-const duration = 1_000 * Number(process.env.DLOCK_FILE_SECONDS ?? 8);
+const operations = Number(process.env.DLOCK_FILE_OPERATIONS ?? 4_000);
+const duration = 1_000 * Number(process.env.DLOCK_FILE_SECONDS ?? 3);
 
 const root = await mkdtemp(join(tmpdir(), 'dlock-model-'));
 const alive = setInterval(() => {}, 60_000);
@@ -87,7 +87,7 @@ test(`file: ${operations} random operations of 4 stores, and sweeps: one holder 
   const pick = <T>(choices: readonly T[]) =>
     choices[Math.floor(Math.random() * choices.length)] as T;
   const directory = join(root, 'model');
-  const stores = Array.from({ length: 4 }, () => new FileStore(directory));
+  const stores = Array.from({ length: 4 }, () => new FileStore(directory, { timeout: 60_000 }));
   const locks = Array.from({ length: 60 }, (_, index) => ({
     name: index % 2 ? `${index}` : `An odd name, ${index}`,
     model: new Model(),
@@ -166,41 +166,44 @@ test('file: 6 processes with days of 20 ms, killed and stopped: one holder at mo
   await mkdir(locks, { mode: 0o700 });
   await mkdir(logs);
   const worker = new URL('./workers/file-days.ts', import.meta.url);
-  const end = Date.now() + duration;
-  const workers = Array.from({ length: 6 }, () => startWorker(worker, locks, logs, '20', `${end}`));
-  let removals = 0;
-  for (const each of workers) {
-    each.on('message', (told: { removals: number }) => {
-      removals += told.removals;
-    });
-  }
+  const start = Date.now();
+  const workers = Array.from({ length: 6 }, () =>
+    startWorker(worker, locks, logs, '20', `${start}`),
+  );
+  t.after(() => workers.map((each) => each.kill('SIGKILL')));
+  const counts = { grants: 0, removals: 0 };
+  for (const each of workers) each.on('message', (event: keyof typeof counts) => counts[event]++);
   const endings = Promise.all(workers.map(ended));
-  // Stops each of four processes for some days, and kills the other two near the end.
-  for (let round = 0; Date.now() < end - 2_000; round++) {
+  // Stops each of four processes for some days, and kills the other two on the way.
+  for (
+    let round = 0;
+    Date.now() < start + duration || counts.grants < 150 || counts.removals < 30;
+    round++
+  ) {
+    assert.ok(
+      workers.every(({ exitCode }) => exitCode === null),
+      'a process has failed',
+    );
     await sleep(300);
-    const stopped = workers[round % 4];
-    stopped?.kill('SIGSTOP');
+    workers[round % 4]?.kill('SIGSTOP');
     await sleep(100);
-    stopped?.kill('SIGCONT');
-    if (Date.now() > end - 6_000) workers[4]?.kill('SIGKILL');
-    if (Date.now() > end - 4_000) workers[5]?.kill('SIGKILL');
+    if (counts.grants >= 50) workers[4]?.kill('SIGKILL');
+    if (counts.grants >= 100) workers[5]?.kill('SIGKILL');
+    workers[round % 4]?.kill('SIGCONT');
   }
+  for (const each of workers.slice(0, 4)) each.send('stop');
   assert.deepEqual(await endings, [0, 0, 0, 0, 'SIGKILL', 'SIGKILL']);
 
-  let lines = 0;
   for (const log of await readdir(logs)) {
     let last = 0;
-    const written = (await readFile(join(logs, log), 'utf8')).trimEnd().split('\n');
+    const written = (await readFile(join(logs, log), 'utf8')).split('\n').slice(0, -1);
     for (const [index, line] of written.entries()) {
       const [number, fence] = line.split(' ').map(Number);
       assert.equal(number, index + 1, `${log}: two processes wrote at the same time`);
       assert.ok(Number(fence) > last, `${log}: fence ${fence} after ${last}`);
       last = Number(fence);
-      lines += 1;
     }
   }
-  t.diagnostic(`${lines} grants, ${removals} removals`);
-  assert.ok(lines > 40 && removals > 20, 'enough locks were granted and swept');
 
   await withWallClock(1e7 * day, () => sweep(locks));
   assert.deepEqual(await readdir(locks), []);

@@ -1,11 +1,15 @@
 /** FileStore with real processes that are stopped or killed between any two calls to the file system. */
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { cp, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { tryAcquire } from 'dlock-js';
 import { FileStore } from 'dlock-js/file';
+import { sweep } from '../../../../src/stores/file/sweep.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { temporaryDirectory } from '../../../support/servers/directories.js';
+import { day, withWallClock } from '../../../support/wall-clock.js';
 import { killBefore, runToTheEnd, stopBefore } from './stepped-worker.js';
 
 const root = temporaryDirectory();
@@ -13,14 +17,20 @@ const root = temporaryDirectory();
 const works = ['take', 'share', ...(process.env.DLOCK_ALL_CASES ? ['wait' as const] : [])] as const;
 for (const work of works)
   describe(`file: between any two calls to the file system, ${work}`, {
-    concurrency: 4,
+    concurrency: 2,
   }, async () => {
     const { calls } = await runToTheEnd(work, join(root, `count-${work}`));
     assert.ok(Number(calls) >= 10);
     for (let nth = 0; nth < Number(calls); nth++) {
-      test(`after a crash before call ${nth}, the lock is free when the ttl is over, and the next fence is larger`, async () => {
+      test(`after a crash before call ${nth}, the lock expires, the next fence is larger, and a sweep leaves nothing`, async () => {
         const directory = join(root, `crash-${work}-${nth}`);
         await killBefore(nth, work, directory);
+        if (existsSync(directory)) {
+          const copy = `${directory}-swept`;
+          await cp(directory, copy, { recursive: true });
+          await withWallClock(2 * day, () => sweep(copy));
+          assert.deepEqual(await readdir(copy), []);
+        }
         const store = new FileStore(directory);
         const fences: number[] = [];
         for (let round = 0; round < 2; round++) {

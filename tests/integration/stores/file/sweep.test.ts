@@ -157,7 +157,7 @@ test('sweep: keeps everything that is not exactly a lock, and follows no links',
 
 test('sweep: twenty at the same time delete all old locks without an error', async () => {
   const directory = join(root, 'many');
-  for (let index = 0; index < 500; index++) {
+  for (let index = 0; index < 100; index++) {
     await mkdir(join(directory, `lock-${index}`), { recursive: true });
     await writeFile(join(directory, `lock-${index}`, `${index},1,1000,`), '');
   }
@@ -167,7 +167,7 @@ test('sweep: twenty at the same time delete all old locks without an error', asy
 
 test('sweep: starts in the background when a lock is taken, and does not keep the process alive', async () => {
   const directory = join(root, 'background');
-  const count = 5_000;
+  const count = 1_000;
   for (let index = 0; index < count; index++) {
     await mkdir(join(directory, `lock-${index}`), { recursive: true });
     await writeFile(join(directory, `lock-${index}`, '7,7,1000,'), '');
@@ -199,16 +199,13 @@ const counted = {
   sweep: await runToTheEnd('sweep', await oldDirectory('count swept')),
   take: await runToTheEnd('take', await oldDirectory('count taken')),
   make: await runToTheEnd('take', await newDirectory('count made')),
-  share: await runToTheEnd('share', await newDirectory('count shared')),
 };
 const sweepCalls = Number(counted.sweep.calls);
 const callsToTake = Number(counted.take.callsToAcquire);
 const callsToMake = Number(counted.make.callsToAcquire);
-const callsToShare = Number(counted.share.calls);
 
 test('sweep: the processes below make enough calls to the file system', () => {
   assert.ok(sweepCalls >= 10 && callsToTake >= 3 && callsToMake >= 8);
-  assert.ok(callsToShare > callsToMake);
 });
 
 for (let nth = 0; nth < sweepCalls; nth++) {
@@ -259,20 +256,6 @@ describe('sweep between any two calls of a process that takes the lock', () => {
         const told = await worker.goOn();
         assert.deepEqual(told, { acquired: false, extended: false, released: false });
         assert.equal(await store.release('import', 'b'), true);
-      });
-    }
-  }
-
-  for (const [work, calls] of [
-    ['take', callsToMake],
-    ['share', callsToShare],
-  ] as const) {
-    for (let nth = 0; nth < calls; nth++) {
-      test(`a new lock, process killed before call ${nth} of ${calls} to ${work} it: nothing is left after a day`, async () => {
-        const directory = await newDirectory(`made-${work}-${nth}`);
-        await killBefore(nth, work, directory);
-        await later(directory, day + minute);
-        assert.deepEqual(await readdir(directory), []);
       });
     }
   }

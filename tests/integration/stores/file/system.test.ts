@@ -32,7 +32,7 @@ test('file: a process that cannot watch files takes turns with the others', asyn
   const options = await inNamespaces(t, 'echo 0 > /proc/sys/user/max_inotify_instances');
   if (!options) return;
   const url = pathToFileURL(directory).href;
-  const start = (options = {}) => startTaker('', url, 'watches', 20, 5_000, 1, options);
+  const start = (options = {}) => startTaker('', url, 'watches', 20, 0, 1, options);
   const takers = await Promise.all([start(), start(), start(options)]);
   assertEven(await runAll(takers));
 });
@@ -58,7 +58,7 @@ for (const [what, lose] of Object.entries({ emptied: truncate, removed: rm })) {
     await assertTaken(store, what);
     assert.equal(await store.extend(what, first, minute), false);
     await withWallClock(2 * minute, () => assertTaken(store, what));
-    const next = await withWallClock(3 * minute, () => store.acquire(what, thief, minute));
+    const next = await withWallClock(3 * minute + 1, () => store.acquire(what, thief, minute));
     assert.ok(last.granted && next.granted);
     assert.ok(Number(next.fence) > Number(last.fence));
   });

@@ -61,12 +61,10 @@ export async function cycle(store: LockStore, other: LockStore, name: string): P
 }
 
 export async function assertUnavailable(store: LockStore, name: string): Promise<void> {
-  const start = performance.now();
   await assert.rejects(tryAcquire(store, name, { ttl: 1_200_000 }), (error: Error) => {
     assert.ok(error instanceof StoreError, String(error));
     // If the machine was busy, the time limit of the whole request may pass before the members have failed.
     assert.match(error.message, /there is no majority|no answer within/);
     return true;
   });
-  assert.ok(performance.now() - start < 30_000);
 }

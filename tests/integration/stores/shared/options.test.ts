@@ -22,10 +22,11 @@ after(() => glide.close());
 
 /** No client is ever connected. */
 const keyed: Record<string, Create> = {
-  RedisStore: (options) => new RedisStore(createClient(), options),
-  IoredisStore: (options) => new IoredisStore(new Redis({ lazyConnect: true }), options),
+  RedisStore: (options) => new RedisStore(createClient({ socket: { port: 1 } }), options),
+  IoredisStore: (options) => new IoredisStore(new Redis({ port: 1, lazyConnect: true }), options),
   GlideStore: (options) => new GlideStore(glide, options),
-  MemcacheStore: (options) => new MemcacheStore(new MemcacheClient({ server: 'a:1' }), options),
+  MemcacheStore: (options) =>
+    new MemcacheStore(new MemcacheClient({ server: '127.0.0.1:1' }), options),
 };
 const unkeyed: Record<string, Create> = {
   MemoryStore: (options) => new MemoryStore(options),
@@ -45,7 +46,7 @@ for (const [name, create] of Object.entries({ ...keyed, ...unkeyed })) {
 
   test(`${name}: impossible times are rejected`, () => {
     for (const option of ['ttl', 'timeout']) {
-      for (const ms of ['5s', '5000', null, true, [5_000], {}, 5_000n]) {
+      for (const ms of ['soon', '5000', null, true, [5_000], {}, 5_000n]) {
         const refused = { name: 'TypeError', message: new RegExp(`^${option} of ${name} must be`) };
         assert.throws(() => create({ [option]: ms }), refused, String(ms));
       }
@@ -56,9 +57,7 @@ for (const [name, create] of Object.entries({ ...keyed, ...unkeyed })) {
         });
       }
     }
-    assert.throws(() => create({ ttl: '5s' }), {
-      message: `ttl of ${name} must be a number of milliseconds, not "5s"`,
-    });
+    assert.equal(create({ ttl: '5s' }).ttl, 5_000);
   });
 
   test(`${name}: a timeout that is too long for a timer is rejected`, () => {
@@ -114,7 +113,10 @@ for (const [name, create] of Object.entries(unkeyed)) {
 }
 
 test('a ttl that the store cannot represent is rejected', () => {
-  const members = [new MemoryStore(), new MemcacheStore(new MemcacheClient({ server: 'a:1' }))];
+  const members = [
+    new MemoryStore(),
+    new MemcacheStore(new MemcacheClient({ server: '127.0.0.1:1' })),
+  ];
   const limited = [
     keyed.MemcacheStore,
     unkeyed.FileStore,

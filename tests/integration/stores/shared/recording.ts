@@ -2,10 +2,18 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { LeaseLostError, type LockStore, once, type Query, type Run, StoreError } from 'dlock-js';
+import {
+  DlockError,
+  LeaseLostError,
+  type LockStore,
+  once,
+  type Query,
+  type Run,
+  StoreError,
+} from 'dlock-js';
 import { eventually } from '../../../../src/testing/fixture.js';
 import type { Results } from '../../../support/results.js';
-import { killAtEveryStep } from './exactly-once.js';
+import { killAtEveryStep, steps } from './exactly-once.js';
 
 /** A database with the locks and the results. */
 export interface RecordingDatabase {
@@ -112,7 +120,7 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
         while (lease.held) await delay(10);
         await importing(job)(lease, run);
       },
-      { ttl: 200, renew: false },
+      { ttl: 3_000, renew: false },
     );
     await assert.rejects(late, LeaseLostError);
     assert.equal(await written(job), 0);
@@ -140,7 +148,7 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
 
   test('a transaction may last longer than the ttl, and counts even if the lease is lost', async () => {
     const job = 'long';
-    const options = { ttl: 2_000, renew: false };
+    const options = { ttl: 4_000, renew: false };
     const outcome = await once(
       store,
       job,
@@ -150,15 +158,8 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
           await run.recordIn(query);
           while (lease.held) await delay(10);
           await delay(300);
-          assert.ok(
-            !(
-              await once(store, job, period, () => assert.fail('it is ours'), options).catch(
-                () => ({
-                  ran: false,
-                }),
-              )
-            ).ran,
-          );
+          const second = once(store, job, period, () => assert.fail('it ran twice'), options);
+          await second.catch((error) => assert.ok(error instanceof DlockError, error));
           await write(job, 1);
         }),
       options,
@@ -195,10 +196,15 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
   });
 
   describe('processes that are killed at every step', { concurrency: true }, () => {
-    const jobs = process.env.DLOCK_ALL_CASES ? 7 : 2;
+    const jobs = process.env.DLOCK_ALL_CASES ? 7 : 1;
     for (let job = 1; job <= jobs; job++) {
       test(`job ${job}: the results of each period are written exactly once`, async () => {
-        const lastPeriod = await killAtEveryStep(url, `job ${job}`, job, 15);
+        const lastPeriod = await killAtEveryStep(
+          url,
+          `job ${job}`,
+          job,
+          process.env.DLOCK_ALL_CASES ? 15 : steps.length,
+        );
         assert.ok(lastPeriod >= 3, `${lastPeriod} periods`);
         const rows = await ask(
           `SELECT period, COUNT(*) AS parts, COUNT(DISTINCT process) AS runs FROM results

@@ -3,23 +3,21 @@
  * DLOCK_SHARING_OPERATIONS sets the number of requests for each store.
  */
 import assert from 'node:assert/strict';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { LockStore } from 'dlock-js';
 import { FileStore } from 'dlock-js/file';
 import { MemoryStore } from 'dlock-js/memory';
 import { clients } from '../../../support/clients.js';
+import { temporaryDirectory } from '../../../support/servers/directories.js';
 import { sharedRedis } from '../../../support/servers.js';
 
-const operations = Number(process.env.DLOCK_SHARING_OPERATIONS ?? 3_000);
+const operations = Number(process.env.DLOCK_SHARING_OPERATIONS ?? 1_500);
 
-const root = await mkdtemp(join(tmpdir(), 'dlock-sharing-'));
+const root = temporaryDirectory();
 const closing: (() => unknown)[] = [];
 after(async () => {
   for (const close of closing) await close();
-  await rm(root, { recursive: true });
 });
 
 async function storeOf(client: keyof typeof clients): Promise<LockStore> {

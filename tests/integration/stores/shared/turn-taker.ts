@@ -17,7 +17,6 @@ export interface Outcome {
   queued: (number | null)[];
   times: number[];
   ends: number[];
-  longestWait: number;
 }
 
 /** A process that waits for the start signal. */

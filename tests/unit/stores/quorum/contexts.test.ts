@@ -6,6 +6,7 @@ import { tryAcquire } from '../../../../src/api/acquire.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 import { altered, assertFree } from '../../../../src/testing/fixture.js';
 import { settled, useFakeClock } from '../../../support/fake-clock.js';
+import { collectGarbage } from '../../../support/gc.js';
 import { cut } from '../../../support/scripted-store.js';
 import { gated, memories, token } from './members.js';
 
@@ -70,7 +71,6 @@ test('quorum: a late grant and a renewed vote are released in the context of the
 });
 
 test('quorum: background work for one caller does not keep another caller in memory', async () => {
-  assert.ok(globalThis.gc, 'run with --expose-gc');
   const [one, two, three] = memories(3);
   let failures = 3;
   const flaky = altered(three, {
@@ -92,7 +92,7 @@ test('quorum: background work for one caller does not keep another caller in mem
   assert.ok(failures < 0, 'one lock was released, although the release of the other fails');
   // Reading a WeakRef keeps its target until the end of the turn, so it is read in another turn.
   for (let round = 0; round < 5; round++) {
-    globalThis.gc();
+    collectGarbage();
     await settled();
   }
   assert.equal(finished.deref(), undefined);

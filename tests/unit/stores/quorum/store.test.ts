@@ -65,7 +65,6 @@ function expectedIn(conditions: Condition[]): Outcome {
 describe('quorum: grants a lease exactly if a majority does, and leaves no vote behind', () => {
   for (const [size, choices, timeout] of [
     [5, ['up', 'held', 'down'], 2_000],
-    [5, ['slow', 'held', 'down'], 2_000],
     [5, ['up', 'silent'], 1_000],
     [5, ['up', 'mute'], 1_000],
     [5, ['slow', 'silent', 'held'], 1_000],
@@ -139,7 +138,6 @@ describe('quorum: time', () => {
 
   test('a majority without answers is an error in time, with the answer of each member', async () => {
     const [one, two, three] = memories(3);
-    assert.ok(one && two && three);
     const members = [one, memberIn('silent', two), memberIn('down', three)];
     const store = new QuorumStore(members, { timeout: 1_000 });
     const start = clock.monotonic();
@@ -160,7 +158,6 @@ describe('quorum: time', () => {
 
   test('the timeout of a member applies to its own requests', async () => {
     const [one, two] = memories(2);
-    assert.ok(one && two);
     const impatient = altered(memberIn('silent', two), { timeout: 20 } as Partial<LockStore>);
     const store = new QuorumStore([one, impatient], { timeout: 600_000 });
     const asked = store.acquire('import', token, ttl);

@@ -49,13 +49,10 @@ const asked: number[] = [];
 const queued: number[] = [];
 const times: number[] = [];
 const ends: number[] = [];
-let longestWait = 0;
 const end = performance.now() + Number(duration);
 do {
-  const start = performance.now();
   asked.push(Date.now());
   const lease = await acquire(store, name, { limit: Number(limit) });
-  longestWait = Math.max(longestWait, performance.now() - start);
   fences.push(lease.fence);
   times.push(Date.now());
   await delay(Number(work));
@@ -63,4 +60,4 @@ do {
   await lease.release();
   if (signal === 'together' && contested.size === enough) process.send?.('enough');
 } while (performance.now() < end || !isOver);
-process.send?.({ fences, asked, queued, times, ends, longestWait }, () => process.exit());
+process.send?.({ fences, asked, queued, times, ends }, () => process.exit());
