@@ -147,9 +147,10 @@ describe('exit codes', { concurrency: 3 }, () => {
     }
   });
 
-  test('76 if the lock is lost: the command gets SIGTERM, and the loss is reported once', async () => {
+  test('76 if the lock is lost: the command has time to clean up, and the loss is reported once', async () => {
     const store = fileStore();
-    const script = 'trap "echo stopped; exit" TERM; echo ready >&2; sleep 60 & wait';
+    const script =
+      'trap "trap \\"\\" TERM; sleep 0.2; echo stopped; exit" TERM; echo ready >&2; sleep 60 & wait';
     const started = dlock(['-v', '--ttl', '12s', 'job', '--', 'sh', '-c', script], { store });
     await listenTo(started)('ready');
     await rm(fileURLToPath(store), { recursive: true });

@@ -4,7 +4,7 @@ import { readdir } from 'node:fs/promises';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { execa } from 'execa';
-import { assertLine, cli, fileStore, fresh } from '../../support/command.js';
+import { assertLine, cli, fileStore, fresh, needsLinux as skip } from '../../support/command.js';
 
 /** Runs a shell script that gets the command line of dlock as `"$@"`. Only a shell can pass arbitrary bytes. */
 function shell(script: string, store = fileStore()) {
@@ -17,7 +17,10 @@ function shell(script: string, store = fileStore()) {
 
 const latin1 = `"$(printf 'caf\\351')"`;
 
-describe('64 for text that is not UTF-8, and the command is not run', { concurrency: 3 }, () => {
+describe('64 for text that is not UTF-8, and the command is not run', {
+  concurrency: 3,
+  skip,
+}, () => {
   for (const [what, script, named] of [
     ['the name of the lock', `"$@" ${latin1} -- echo`, /: argument 1 is not UTF-8/],
     ['an option', `"$@" --once ${latin1} job -- echo`, /: argument 2 is not UTF-8/],
@@ -40,7 +43,7 @@ describe('64 for text that is not UTF-8, and the command is not run', { concurre
   }
 
   test('the message does not show the value, which may be a password', async () => {
-    const url = `"$(printf 'redis://:secret\\351@127.0.0.1')"`;
+    const url = `"$(printf 'redis://:secret\\351@127.0.0.1:1')"`;
     for (const script of [
       `DLOCK_STORE=${url} "$@" job -- echo`,
       `"$@" --store ${url} job -- echo`,
@@ -52,14 +55,16 @@ describe('64 for text that is not UTF-8, and the command is not run', { concurre
   });
 });
 
-test('the command gets valid UTF-8 unchanged, including U+FFFD', async () => {
+test('the command gets valid UTF-8 unchanged, including U+FFFD', { skip }, async () => {
   const text = 'é \ufffd 語 😀';
   const script = `TEXT='${text}' "$@" '${text}' -- sh -c 'printf "%s\n" "$1" "$TEXT" "$DLOCK_NAME"' sh '${text}'`;
   const { exitCode, stdout } = await shell(script);
   assert.deepEqual([exitCode, stdout], [0, `${text}\n`.repeat(3)]);
 });
 
-test('the command runs in a directory whose name is not UTF-8, and gets the right PWD', async () => {
+test('the command runs in a directory whose name is not UTF-8, and gets the right PWD', {
+  skip,
+}, async () => {
   const place = fresh('place');
   const script = `mkdir ${place} && cd ${place} && mkdir ${latin1} && cd ${latin1} && "$@" job -- sh -c 'pwd; env'`;
   const { exitCode, stdout, stderr } = await execa(

@@ -8,7 +8,7 @@ import { before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { userDirectory } from '../../../src/cli/home.js';
 import { UnusableStore } from '../../../src/open/client.js';
-import { assertLine, cli, fresh, home } from '../../support/command.js';
+import { assertLine, cli, fresh, home, needsLinux } from '../../support/command.js';
 
 const user = process.getuid?.() ?? -1;
 const notRoot = user === 0 ? false : 'only root can create files and processes of other users';
@@ -80,7 +80,7 @@ describe('the home directory from the list of users', () => {
   });
 });
 
-describe('as another user', { skip: notRoot }, () => {
+describe('as another user', { skip: needsLinux || notRoot }, () => {
   let readable: string;
 
   before(async () => {
@@ -104,7 +104,7 @@ describe('as another user', { skip: notRoot }, () => {
     const directory = `/tmp/dlock-${uid}`;
     const outcome = await dlockAs(uid, '-v', 'job', '--', 'echo', 'ran');
     assert.deepEqual([outcome.exitCode, outcome.stdout], [0, 'ran\n'], outcome.stderr);
-    assert.match(outcome.stderr, new RegExp(`only for this machine, in ${directory}\n`));
+    assert.match(outcome.stderr, new RegExp(`no store is named; .* machine, in ${directory}\n`));
     assert.equal((await stat(directory)).uid, uid);
     await rm(directory, { recursive: true });
   });

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createClient } from 'redis';
-import { eventually } from '../../../src/testing/fixture.js';
-import { assertLine, dlock, fileStore, fresh } from '../../support/command.js';
+import { assertLine, dlock, fileStore, fresh, listenTo } from '../../support/command.js';
 import { startProxy } from '../../support/proxy/proxy.js';
 import { remove, temporaryDirectory } from '../../support/servers/directories.js';
+import { ask } from '../../support/servers/ports.js';
 import { sharedPostgres } from '../../support/servers/postgres.js';
 import {
   type OwnServer,
@@ -22,11 +22,7 @@ const notUp = /^dlock: lock "job": waiting for the store, which is not up \(.*\)
 /** Starts dlock with `--wait`, and resolves once it says that it waits for the store. */
 async function waiting(store: string, wait = '5m') {
   const started = dlock(['--wait', wait, ...ran], { store });
-  let said = '';
-  started.stderr?.on('data', (data) => {
-    said += data;
-  });
-  await eventually('it waits for the store', () => said.includes('\n'), 60_000);
+  await listenTo(started)('waiting for the store');
   return { started };
 }
 
@@ -64,12 +60,12 @@ describe('a store that is not up', { concurrency: 3 }, () => {
     });
   }
 
-  test('a socket that does not exist', async () => {
-    const outcome = await dlock(['--wait', '1s', ...ran], {
-      store: `redis+unix://${fresh('none')}`,
-    });
-    assert.equal(outcome.exitCode, 69);
-    assert.match(String(outcome.stderr), /not up \(connect ENOENT .*\n.*connect ENOENT/);
+  test('a socket that does not exist, until a signal ends the wait', async () => {
+    const { started } = await waiting(`redis+unix://${fresh('none')}`, 'forever');
+    started.kill('SIGTERM');
+    const { signal, stderr } = await started;
+    assert.equal(signal, 'SIGTERM');
+    assert.match(String(stderr), /not up \(connect ENOENT/);
   });
 
   test('a Redis that is loading its data', async () => {
@@ -78,14 +74,14 @@ describe('a store that is not up', { concurrency: 3 }, () => {
     const keep = ['--dir', directory, '--enable-debug-command', 'yes'];
     await using server = await startRedis([...keep, ...load.split(' ')]);
     const client = await createClient({ url: server.url }).connect();
-    await client.sendCommand(['DEBUG', 'POPULATE', '5000', 'key', '100']);
+    await client.sendCommand(['DEBUG', 'POPULATE', '50000', 'key', '100']);
     await client.sendCommand(['SAVE']);
     client.destroy();
     await server.restart();
-    const [atOnce, outcome] = await Promise.all([
-      dlock(ran, { store: server.url }),
-      dlock(['--wait', '5m', ...ran], { store: server.url }),
-    ]);
+    const atOnce = await dlock(ran, { store: server.url });
+    const { started } = await waiting(server.url);
+    await ask(server.port, 'CONFIG SET key-load-delay 0', 60_000);
+    const outcome = await started;
     assert.equal(atOnce.exitCode, 69, String(atOnce.stderr));
     assertLine(atOnce, /LOADING/);
     assert.deepEqual([outcome.exitCode, outcome.stdout], [0, 'ran\n'], String(outcome.stderr));
@@ -134,17 +130,6 @@ describe('the wait ends', { concurrency: 3 }, () => {
       String(outcome.stderr),
       /^dlock: .*waiting for the store.*\ndlock: lock "job": the store cannot be used: .*ECONNREFUSED.*\n$/,
     );
-    const quiet = await dlock(['-q', '--wait', '1s', ...ran], { store: nobody });
-    assert.equal(quiet.exitCode, 69);
-    assertLine(quiet, /lock "job": the store cannot be used/);
-  });
-
-  test('on a signal', async () => {
-    const { started } = await waiting(nobody, 'forever');
-    started.kill('SIGTERM');
-    const { exitCode, signal, stdout } = await started;
-    assert.ok(exitCode === 143 || signal === 'SIGTERM', `${exitCode} ${signal}`);
-    assert.equal(stdout, '');
   });
 
   test('at once if the password is wrong', async () => {

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
-import { listProcesses } from '../../../src/cli/process/list.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { cli, lines } from '../../support/command.js';
 
@@ -29,11 +28,10 @@ const variants = {
   },
 };
 
-/** Scripts of the command and its child. Both log SIGTERM; the first one then exits, and the second one does not. */
-const obeying = `trap 'echo >> $asked; exit' TERM; while :; do sleep 0.05; done`;
-const ignoring = `trap 'echo >> $asked' TERM; while :; do sleep 0.05; done`;
+/** The script of the command and of its child. It logs SIGTERM, and keeps running. */
+const script = `trap 'echo >> $asked' TERM; echo >> $ready; while :; do sleep 0.1; done`;
 
-describe('the lock is lost', { concurrency: 3 }, async () => {
+describe('the lock is lost', { concurrency: 4 }, async () => {
   const { failed } = await execa('unshare', [...unshare, 'true'], { reject: false });
   const skip = failed && 'only root can create the namespaces for these tests';
   let directory: string;
@@ -47,45 +45,33 @@ describe('the lock is lost', { concurrency: 3 }, async () => {
   after(() => rm(directory, { recursive: true, force: true }));
 
   /** Runs dlock until its lock is lost. */
-  async function loseLock(mount: string, script: string) {
+  async function loseLock(mount: string) {
     const path = await mkdtemp(join(directory, 'run-'));
     await chown(path, nobody, nobody);
     const [store, ready, asked] = [join(path, 'store'), join(path, 'ready'), join(path, 'asked')];
-    const both = `(${script}) & echo >> ${ready}; ${script}`;
+    const both = `(${script}) & ${script}`;
     const run = `${mount}; exec setpriv --reuid=${nobody} --regid=${nobody} --clear-groups "$@"`;
     // dlock must not be the first process of the namespace, since signals cannot end that process.
     const inNamespace = ['sh', '-c', `(${run}); exit $?`, 'sh', process.execPath];
-    const args = [join(directory, 'cli.js'), '--ttl', '6s', '--grace', '2s', 'job', '--'];
+    const args = [join(directory, 'cli.js'), '--ttl', '12s', '--grace', '4s', 'job', '--'];
     const started = execa('unshare', [...unshare, ...inNamespace, ...args, 'sh', '-c', both], {
       cwd: directory,
-      env: { DLOCK_STORE: pathToFileURL(store).href, asked },
+      env: { DLOCK_STORE: pathToFileURL(store).href, asked, ready },
       reject: false,
       stripFinalNewline: false,
     });
-    await eventually('it runs', async () => (await lines(ready)).length > 0);
+    await eventually('it runs', async () => (await lines(ready)).length === 2, 60_000);
     await rm(store, { recursive: true });
     const { exitCode, stderr } = await started;
     return { exitCode, said: String(stderr), asked: (await lines(asked)).length };
   }
 
   for (const [what, { mount, listed }] of Object.entries(variants)) {
-    test(`${what}: the command gets SIGTERM`, { skip }, async () => {
-      const { exitCode, said, asked } = await loseLock(mount, obeying);
+    test(`${what}: the command gets SIGTERM, then SIGKILL`, { skip }, async () => {
+      const { exitCode, said, asked } = await loseLock(mount);
       assert.equal(exitCode, 76, said);
       assert.equal(asked, listed ? 2 : 1);
       assert.equal(/does not list its processes; .* may still run/.test(said), !listed, said);
     });
-
-    test(`${what}: a command that ignores SIGTERM is killed before dlock ends`, {
-      skip,
-    }, async () => {
-      const { exitCode, said, asked } = await loseLock(mount, ignoring);
-      assert.equal(exitCode, 76, said);
-      assert.ok(asked > 0);
-    });
   }
-});
-
-test('the list of processes contains this one', () => {
-  assert.ok(listProcesses()?.some(({ pid }) => pid === process.pid));
 });

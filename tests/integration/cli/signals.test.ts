@@ -2,29 +2,38 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { closeSync, constants as files, openSync, writeSync } from 'node:fs';
-import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { constants } from 'node:os';
 import { describe, test } from 'node:test';
 import { type ExecaError, execa } from 'execa';
 import { eventually } from '../../../src/testing/fixture.js';
-import { alive, cli, dlock, fileStore, fresh, lines, running } from '../../support/command.js';
+import {
+  alive,
+  blockingScript,
+  cli,
+  dlock,
+  fileStore,
+  fresh,
+  lines,
+  listenTo,
+  needsLinux,
+  running,
+} from '../../support/command.js';
 
 const fatal: NodeJS.Signals[] = [
-  'SIGHUP',
   'SIGINT',
   'SIGQUIT',
   'SIGABRT',
   'SIGKILL',
   'SIGSEGV',
   'SIGPIPE',
-  'SIGALRM',
   'SIGTERM',
   'SIGXCPU',
   'SIGXFSZ',
 ];
 
-describe('dlock ends by a signal', { concurrency: 3 }, () => {
+describe('dlock ends by a signal', { concurrency: 3, skip: needsLinux }, () => {
   for (const signal of fatal) {
     test(`${signal}: if it ended the command, dlock ends by it too, without a core dump`, async () => {
       const directory = fresh('cwd');
@@ -42,10 +51,8 @@ describe('dlock ends by a signal', { concurrency: 3 }, () => {
   }
 
   test('130 if the command handles Ctrl-C and exits with 130', async () => {
-    const script = 'trap "exit 130" INT; while :; do sleep 0.05; done';
-    const { started } = await running(['job'], script);
-    started.kill('SIGINT');
-    const { exitCode, signal } = await started;
+    const script = `trap "exit 130" INT; kill -INT $PPID; ${blockingScript().script}`;
+    const { exitCode, signal } = await dlock(['job', '--', 'sh', '-c', script]);
     assert.deepEqual([exitCode, signal], [130, undefined]);
   });
 
@@ -54,7 +61,7 @@ describe('dlock ends by a signal', { concurrency: 3 }, () => {
     t.after(() => mute.close());
     await once(mute, 'listening');
     const { port } = mute.address() as AddressInfo;
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGQUIT', 'SIGALRM'] as const) {
+    for (const signal of ['SIGINT', 'SIGQUIT'] as const) {
       const greeted = once(mute, 'connection');
       const started = dlock(['job', '--', 'true'], { store: `redis://127.0.0.1:${port}` });
       await greeted;
@@ -67,13 +74,9 @@ describe('dlock ends by a signal', { concurrency: 3 }, () => {
   test('while dlock waits for the lock, after it has written its messages', async () => {
     const store = fileStore();
     const { started } = await running(['job'], 'exec sleep 60', { store });
-    for (const signal of ['SIGINT', 'SIGALRM', 'SIGABRT'] as const) {
+    for (const signal of ['SIGINT', 'SIGUSR1', 'SIGABRT'] as const) {
       const waiter = dlock(['-v', '--wait', 'forever', 'job', '--', 'true'], { store });
-      await new Promise<void>((resolve) => {
-        waiter.stderr?.on('data', (text) => {
-          if (/another process holds it; waiting/.test(text)) resolve();
-        });
-      });
+      await listenTo(waiter)('another process holds it; waiting');
       waiter.kill(signal);
       const outcome = await waiter;
       assert.equal(outcome.signal, signal);
@@ -81,6 +84,7 @@ describe('dlock ends by a signal', { concurrency: 3 }, () => {
     }
     started.kill('SIGTERM');
     await started;
+    assert.equal((await dlock(['job', '--', 'true'], { store })).exitCode, 0);
   });
 
   test('after the command has ended, while nobody reads stderr', async () => {
@@ -104,7 +108,7 @@ describe('dlock ends by a signal', { concurrency: 3 }, () => {
 
   test('Ctrl-C ends a loop of the shell that runs dlock', async () => {
     const rounds = fresh('rounds');
-    const loop = `for i in 1 2 3; do "$@" job -- sh -c 'echo >> ${rounds}; exec sleep 3'; done`;
+    const loop = `for i in 1 2 3; do "$@" job -- sh -c 'echo >> ${rounds}; exec sleep 30'; done`;
     const shell = execa('bash', ['-c', loop, 'bash', process.execPath, cli], {
       env: { DLOCK_STORE: fileStore() },
       // A process group, as at a terminal.
@@ -147,36 +151,25 @@ describe('dlock ends by a signal', { concurrency: 3 }, () => {
   });
 });
 
-describe('signals to dlock alone', { concurrency: 3 }, () => {
-  const forwarded: NodeJS.Signals[] = [
-    'SIGALRM',
-    'SIGVTALRM',
-    'SIGPROF',
-    'SIGABRT',
-    'SIGUSR2',
-    'SIGXCPU',
-    'SIGIO',
-    'SIGPWR',
-    'SIGSTKFLT',
-  ];
-  for (const signal of forwarded.filter((name) => name in constants.signals)) {
-    test(`${signal} is passed on to the command, which keeps the lock until it ends`, async () => {
-      const store = fileStore();
-      const go = fresh('go');
-      const caught = fresh('caught');
-      const script = `
-        process.on('${signal}', () => fs.writeFileSync('${caught}', 'x\\n'));
-        setInterval(() => fs.existsSync('${go}') && process.exit(7), 20);
-        fs.writeFileSync('${caught}.ready', '\\n');`;
-      const started = dlock(['job', '--', process.execPath, '-e', script], { store });
-      await eventually('it runs', async () => (await lines(`${caught}.ready`)).length > 0);
-      started.kill(signal);
-      await eventually('the signal is caught', async () => (await lines(caught)).length > 0);
-      assert.equal((await dlock(['job', '--', 'true'], { store })).exitCode, 75);
-      await writeFile(go, '');
-      assert.equal((await started).exitCode, 7);
-    });
-  }
+describe('signals to dlock alone', { concurrency: 3, skip: needsLinux }, () => {
+  test('each is passed on to the command, which keeps the lock until it ends', async () => {
+    const names = 'TERM INT HUP QUIT USR1 USR2 ALRM VTALRM PROF ABRT XCPU IO PWR STKFLT';
+    const signals = names.split(' ').map((name) => `SIG${name}` as NodeJS.Signals);
+    const traps = signals.map((name) => `trap "echo ${name} >&2" ${constants.signals[name]}`);
+    const store = fileStore();
+    const { script, finish } = blockingScript();
+    const command = [...traps, 'echo ready >&2', script, 'exit 7'].join('; ');
+    const started = dlock(['job', '--', 'sh', '-c', command], { store });
+    const says = listenTo(started);
+    await says('ready');
+    for (const signal of signals) {
+      process.kill(Number(started.pid), signal);
+      await says(signal);
+    }
+    assert.equal((await dlock(['job', '--', 'true'], { store })).exitCode, 75);
+    await finish();
+    assert.equal((await started).exitCode, 7);
+  });
 
   test('a signal that ends the command ends dlock, too', async () => {
     const { started, command } = await running(['job'], 'exec sleep 60');

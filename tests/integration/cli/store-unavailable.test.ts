@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { describe, test } from 'node:test';
 import { createClient } from 'redis';
 import { eventually } from '../../../src/testing/fixture.js';
-import { assertLine, dlock, running } from '../../support/command.js';
+import { assertLine, dlock, listenTo, running } from '../../support/command.js';
 import { ask } from '../../support/servers/ports.js';
 import { startPostgres } from '../../support/servers/postgres.js';
 import {
@@ -19,14 +19,11 @@ import {
 const ran = ['job', '--', 'echo', 'ran'];
 
 /** Starts dlock with `--wait`, and resolves once it says that it waits for the store. */
-async function waitingFor(store: string, reason = /./) {
-  const started = dlock(['--wait', '1m', ...ran], { store });
-  let said = '';
-  started.stderr?.on('data', (data) => {
-    said += data;
-  });
-  await eventually('it waits for the store', () => said.includes('waiting for the store'), 60_000);
-  assert.match(said, reason);
+async function waitingFor(store: string, reason = '') {
+  const started = dlock(['--wait', '5m', ...ran], { store });
+  const says = listenTo(started);
+  await says('waiting for the store');
+  await says(reason);
   return { started };
 }
 
@@ -127,33 +124,20 @@ describe('a server that is frozen for a while', { concurrency: 3 }, () => {
     },
   };
   for (const [name, start] of Object.entries(servers)) {
-    test(`${name}, from the start`, async () => {
-      await using server = await start();
-      await server.freeze();
-      const { started } = await waitingFor(server.store);
-      await server.thaw();
-      await assertRuns(started);
-    });
-
-    test(`${name}, while another process holds the lock`, async () => {
+    test(`${name}, from the start or while another process holds the lock`, async () => {
       await using server = await start();
       const holder = await running(['--ttl', '5m', 'job'], 'exec sleep 600', server);
       const waiting = dlock(['-v', '--wait', '5m', ...ran], server);
-      let said = '';
-      waiting.stderr?.on('data', (data) => {
-        said += data;
-      });
-      await eventually('it waits', () => said.includes('another process holds it'), 60_000);
+      const says = listenTo(waiting);
+      await says('another process holds it');
       await server.freeze();
-      await eventually(
-        'it notices the outage',
-        () => said.includes('waiting for the store'),
-        120_000,
-      );
+      const late = await waitingFor(server.store);
+      await says('waiting for the store');
       await server.thaw();
-      holder.started.kill('SIGTERM');
+      process.kill(holder.command);
       await holder.started;
       await assertRuns(waiting);
+      await assertRuns(late.started);
     });
   }
 });
@@ -164,7 +148,7 @@ test('a Redis without free memory', async () => {
   await admin.sendCommand(['CONFIG', 'SET', 'maxmemory', '1']);
   const atOnce = await dlock(ran, { store: server.url });
   assert.equal(atOnce.exitCode, 69);
-  const { started } = await waitingFor(server.url, /OOM command not allowed/);
+  const { started } = await waitingFor(server.url, 'OOM command not allowed');
   await admin.sendCommand(['CONFIG', 'SET', 'maxmemory', '0']);
   admin.destroy();
   await assertRuns(started);
@@ -180,7 +164,7 @@ describe('a read-only replica of Redis', () => {
     const atOnce = await dlock(ran, { store: replica.url });
     assert.equal(atOnce.exitCode, 69);
     assertLine(atOnce, /READONLY .*name its primary/);
-    const { started } = await waitingFor(replica.url, /READONLY .*name its primary/);
+    const { started } = await waitingFor(replica.url, 'name its primary');
     const admin = await createClient({ url: replica.url }).connect();
     await admin.sendCommand(['REPLICAOF', 'NO', 'ONE']);
     admin.destroy();
