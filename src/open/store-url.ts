@@ -80,4 +80,5 @@ function urlsOf(list: string): string[] {
 
 /** The former names, until their last callers have changed. */
 const noSecrets = (_list: string): string[] => [];
-export { targetsOf as placesOf, noSecrets as secretsOf };
+
+export { noSecrets as secretsOf, targetsOf as placesOf };

@@ -20,7 +20,10 @@ export const memcached: Backend = {
     const { MemcacheStore } = await import('../../stores/memcache/index.js');
     const { MemcacheClient } = await loadClient('memcache-client');
     if (!MemcacheClient) throw tooOld('memcache-client', '1');
-    const server = new Address(address.host, address.port) as unknown as string;
+    const { host, port } = address;
+    const server = host.includes(':')
+      ? (new Address(host, port) as unknown as string)
+      : `${host}:${port}`;
     const client = new MemcacheClient({ server: { server }, connectTimeout });
     const store = new MemcacheStore(client, { prefix, ttl, timeout });
     return ready({ store, close: () => client.shutdown() });

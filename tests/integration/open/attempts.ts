@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { locked } from 'dlock-js';
 import { type OpenStoreOptions, openStore } from 'dlock-js/open';
+import { within } from '../../../src/base/time-limit.js';
 
 export const ran = /^ran$/;
 
@@ -10,7 +11,7 @@ export async function attempt(url: string, options?: OpenStoreOptions): Promise<
   try {
     await using store = await openStore(url, options);
     // Unlike a failed attempt, this leaves no background work that `close` would wait for.
-    await store.release('job', 'nobody');
+    await within(120_000, 'no answer', store.release('job', 'nobody'));
     return (await locked(store, 'job', () => {})).ran ? 'ran' : 'held';
   } catch (error) {
     return String(error);

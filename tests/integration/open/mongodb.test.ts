@@ -52,8 +52,8 @@ test('a replica set', { skip }, async (t) => {
   await t.test("recordIn takes a session of the application's client", async () => {
     await using store = await openStore(server.url);
     await using session = client.startSession();
-    const crashing = once(store, 'import', 'today', async (_, { recordIn }) => {
-      await session.withTransaction(() => recordIn(store.transactionOf(session)));
+    const crashing = once(store, 'import', 'today', async (_, run) => {
+      await session.withTransaction(() => run.recordIn(store.transactionOf(session)));
       throw new Error('after the commit');
     });
     await assert.rejects(crashing, /after the commit/);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { inspect } from 'node:util';
-import { acquire, locked, once, StoreError, tryAcquire } from 'dlock-js';
+import { acquire, locked, once, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { execa } from 'execa';
 import { Pool } from 'pg';
@@ -41,7 +41,7 @@ for (const [name, direct] of Object.entries(urls)) {
     url.port = `${proxy.port}`;
     proxy.refuse();
     await using store = await openStore(url);
-    await assert.rejects(tryAcquire(store, 'early'), StoreError);
+    await assert.rejects(store.release('job', 'nobody'));
     const answers = () =>
       store.release('job', 'nobody').then(
         () => true,
@@ -73,7 +73,8 @@ for (const [name, direct] of Object.entries(urls)) {
 test('a process ends by itself after it has closed its stores', async () => {
   const worker = compile(new URL('workers/closing.ts', import.meta.url));
   const all = Object.values(urls);
-  await execa(process.execPath, [worker, ...all, all.join()], { timeout: 120_000 });
+  const args = [worker, ...all, all.join()];
+  assert.equal((await execa(process.execPath, args, { timeout: 120_000 })).stderr, '');
 });
 
 test('close releases the lock that an aborted attempt was granted', async () => {
@@ -112,9 +113,9 @@ for (const name of ['PostgreSQL', 'MySQL'] as const) {
     const client = await (name === 'MySQL' ? mysql.pool.getConnection() : pool.connect());
     const query = (text: string, values?: unknown[]) =>
       Reflect.apply(client.query, client, [text, values]);
-    const crashing = once(store, 'import', 'today', async (_, { recordIn }) => {
+    const crashing = once(store, 'import', 'today', async (_, run) => {
       await query('BEGIN');
-      await recordIn(query);
+      await run.recordIn(query);
       await query('COMMIT');
       throw new Error('after the commit');
     });

@@ -5,9 +5,12 @@ import { openStore } from 'dlock-js/open';
 
 const globals = () => [console, process.stdout, process.listeners('uncaughtException').length];
 const before = globals();
+// A watch alone does not keep a process alive.
+const alive = setInterval(() => {}, 60_000);
 for (const url of process.argv.slice(2)) {
   await using store = await openStore(url);
   assert.ok((await locked(store, url, () => {})).ran);
   await store.watch?.('job', () => {});
 }
+clearInterval(alive);
 assert.deepEqual(globals(), before);
