@@ -115,8 +115,9 @@ async function testMongodb(): Promise<void> {
       assert.deepEqual([...sent], ['write majority 20000', 'watch primary']);
     });
 
-    test('a watcher without a place that is refused again is woken again, with mongodb 6', async () => {
-      await using own = new MongoClient6(server.url);
+    test('a watcher without a place that is refused again is woken again, with mongodb 6', async (t) => {
+      const own = new MongoClient6(server.url);
+      t.after(() => own.close());
       const store = open(own);
       for (const limit of [1, 2]) {
         const lock = `limit ${limit}`;
