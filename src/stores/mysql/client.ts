@@ -3,13 +3,14 @@ import { clock } from '../../base/clock.js';
 import { within } from '../../base/time-limit.js';
 import type { Query } from '../../store.js';
 import { checkClient } from '../shared/clients.js';
+import { unexpected } from '../shared/replies.js';
 import {
   type Access,
   deadAfter,
   throughFunction,
   unpooledExecutor,
 } from '../shared/sql/connections.js';
-import { isAnswer, isReadOnly, isRolledBack } from './errors.js';
+import { isAboutTable, isAnswer, isReadOnly } from './errors.js';
 
 /** The part of a pool or a connection of `mysql2/promise` or `mariadb` that the store needs. */
 export interface MysqlClient {
@@ -27,7 +28,27 @@ interface QueryOptions {
   readonly rowsAsArray: false;
 }
 
-const options = { namedPlaceholders: false, rowsAsArray: false } as const;
+const options = {
+  namedPlaceholders: false,
+  rowsAsArray: false,
+  // In mysql2, only a function overrides the function of the client.
+  typeCast: (_column: unknown, next: () => unknown) => next(),
+} as const;
+
+/**
+ * Writes the values into the statement, which the client would do otherwise. With a `queryFormat`, mysql2 does not know
+ * `?`, and a statement cannot override that setting. All values are numbers or hexadecimal hashes.
+ */
+function send(client: MysqlClient, text: string, values: unknown[]): Promise<unknown> {
+  let index = 0;
+  const sql = text.replaceAll('?', () => {
+    const value = values[index++];
+    if (typeof value === 'number') return `${value}`;
+    if (/^[0-9a-f]+$/i.test(`${value}`)) return `'${value}'`;
+    throw unexpected(value);
+  });
+  return client.query({ sql, ...options }, []);
+}
 
 interface PooledConnection extends MysqlClient {
   release(): unknown;
@@ -44,7 +65,7 @@ interface Pool {
   taskQueueSize?(): number;
   /** Only in mariadb: how many connections are in use. */
   activeConnections?(): number;
-  /** Only in mysql2: the pool with callbacks, and the requests that wait for a connection. */
+  /** Undocumented, and only in mysql2: the pool with callbacks, and the requests that wait for a connection. */
   readonly pool?: { readonly _connectionQueue?: { readonly length: number } };
 }
 
@@ -59,7 +80,7 @@ export function accessTo(client: MysqlClient | Query, timeout: number): Access<Q
   const ask: Query =
     typeof client === 'function'
       ? throughFunction(client, limit)
-      : (sql, values) => client.query({ sql, ...options }, values);
+      : (sql, values) => send(client, sql, values);
   return unpooledExecutor(ask, isReadOnly, 'a pool of mysql2/promise or mariadb');
 }
 
@@ -78,7 +99,7 @@ function accessToPool(pool: Pool, limit: number): Access<Query> {
   /** If every statement fails, new connections would keep the server and the pool busy. */
   const shouldReplace = (error: unknown) => {
     if (isReadOnly(error) || !isAnswer(error)) return true;
-    if (isRolledBack(error) || clock.monotonic() < replaceAt) return false;
+    if (isAboutTable(error) || clock.monotonic() < replaceAt) return false;
     replaceAt = clock.monotonic() + replacementPause;
     return true;
   };
@@ -87,7 +108,7 @@ function accessToPool(pool: Pool, limit: number): Access<Query> {
       const connection = await pool.getConnection();
       let isInFlight = true;
       try {
-        const sent = connection.query({ sql, ...options }, values).finally(() => {
+        const sent = send(connection, sql, values).finally(() => {
           isInFlight = false;
         });
         const answer = await within(limit, 'no answer', sent, 'idle');
@@ -118,17 +139,4 @@ function accessToPool(pool: Pool, limit: number): Access<Query> {
 function disconnect(connection: PooledConnection): void {
   connection.connection?.stream?.destroy();
   connection.__tests?.getSocket()?.emit('error', new Error('no answer'));
-}
-
-/**
- * Reads the LAST_INSERT_ID from a result. It is a number, a BigInt or text, depending on the settings of the client.
- * mysql2, and Knex and Drizzle over it, return the result in an array. Kysely leaves out an `insertId` of 0.
- *
- * @throws TypeError for a result without one.
- */
-export function insertIdOf(answer: unknown): number {
-  const { insertId, numAffectedRows } = Object(Array.isArray(answer) ? answer[0] : answer);
-  const id = Number(insertId ?? (numAffectedRows === undefined ? NaN : 0));
-  if (Number.isSafeInteger(id) && id >= 0) return id;
-  throw new TypeError(`the query returned no insertId but ${String(insertId)}`);
 }

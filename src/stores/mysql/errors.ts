@@ -12,15 +12,21 @@ const rolledBack: readonly unknown[] = [1020, 1213, 3101];
 /** Read-only: a replica (1290), the transaction (1792), or InnoDB (1036, 1836, 1874). */
 const readOnly: readonly unknown[] = [1036, 1290, 1792, 1836, 1874];
 const noSuchTable = 1146;
+const lockWaitTimeout = 1205;
 /** The user has no privilege for this statement on the table. */
 const denied = 1142;
 
 /** How often at most a statement is sent that the server rolls back. */
 const mostAttempts = 10;
 
-export const isRolledBack = (error: unknown) => rolledBack.includes(errnoOf(error));
+const isRolledBack = (error: unknown) => rolledBack.includes(errnoOf(error));
 export const isDenied = (error: unknown) => errnoOf(error) === denied;
 export const isReadOnly = (error: unknown) => readOnly.includes(errnoOf(error));
+
+/** Whether the error is about a row or the table, so that a new connection would not help. */
+export function isAboutTable(error: unknown): boolean {
+  return [...rolledBack, lockWaitTimeout, noSuchTable].includes(errnoOf(error));
+}
 
 /** Whether the server has answered with this error, and keeps the connection. */
 export function isAnswer(error: unknown): boolean {

@@ -10,11 +10,11 @@ import { readOptions, type StoreOptions } from '../shared/options.js';
 import { checkRequest } from '../shared/requests.js';
 import { sha256 } from '../shared/sha256.js';
 import type { Access } from '../shared/sql/connections.js';
-import { columnOf } from '../shared/sql/rows.js';
 import { Sweep } from '../shared/sweep.js';
-import { accessTo, insertIdOf, type MysqlClient } from './client.js';
+import { accessTo, type MysqlClient } from './client.js';
 import { explained, repeatIfRolledBack } from './errors.js';
 import { Queue } from './queue.js';
+import { insertIdOf, valuesOf } from './results.js';
 import { removeStale } from './stale.js';
 import {
   defaultTable,
@@ -109,7 +109,7 @@ export class MysqlStore implements LockStore {
     const isHeir = this.#queue.forget(request);
     const ours = await this.#changesOurs(statement);
     if (ours && next) this.#queue.reserved(next);
-    if (!ours) await this.#queue.leave(request, isHeir);
+    await (ours ? this.#queue.placeRemoved(request) : this.#queue.leave(request, isHeir));
     this.#sweep.begin();
     return ours;
   }
@@ -123,8 +123,8 @@ export class MysqlStore implements LockStore {
   ): Promise<boolean> {
     const send = ({ text, values }: Statement) => query(text, values);
     const row = await send(this.#statements.lockRow(requestFor('extend', name, token)));
-    const [isOurs] = columnOf(row);
-    if (Number(isOurs ?? 0) !== 1) return false;
+    const [isOurs] = valuesOf(row);
+    if (Number(isOurs) !== 1) return false;
     await send(this.#statements.pass(requestFor('extend', name, heir, ttl)));
     return true;
   }

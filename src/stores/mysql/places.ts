@@ -6,8 +6,8 @@
  * - `fence`: when the token began to wait
  */
 import { unexpected } from '../shared/replies.js';
-import { columnOf } from '../shared/sql/rows.js';
 import { batch } from '../shared/sweep.js';
+import { valuesOf } from './results.js';
 import { type HashedRequest, now, type Statement, type Statements } from './statements.js';
 
 const half = 32;
@@ -39,7 +39,7 @@ export interface QueueView {
 
 /** Reads the result of {@link readQueue}. */
 export function viewOf(answer: unknown): QueueView {
-  const numbers = String(columnOf(answer)[0]).split(' ').map(Number);
+  const numbers = String(valuesOf(answer)[0]).split(' ').map(Number);
   const [now = 0, ends = 0, fence = 0, others = 0, ahead = 0, places = 0] = numbers;
   if (numbers.length !== 6 || !numbers.every(Number.isSafeInteger)) throw unexpected(answer);
   const since = ends > now ? ends : Math.abs(ends);
@@ -77,12 +77,12 @@ FROM ${table} WHERE id BETWEEN UNHEX(?) AND UNHEX(?)`;
  * @param life for how many milliseconds the place is kept.
  */
 export function join(
-  { table, bounded }: Statements,
+  { table, setLockTimeout }: Statements,
   request: HashedRequest,
   life: number,
   since: number,
 ): Statement {
-  const text = `${bounded}INSERT INTO ${table} (id, holder, ends, fence)
+  const text = `${setLockTimeout}INSERT INTO ${table} (id, holder, ends, fence)
 VALUES (UNHEX(?), UNHEX(?), ${now} + ? * 1000, LAST_INSERT_ID(LEAST(${now}, ?)))
 ON DUPLICATE KEY UPDATE fence = LAST_INSERT_ID(fence), ends = VALUES(ends)`;
   return { text, values: [placeOf(request), request.holder, life, since] };
@@ -99,7 +99,13 @@ WHERE id BETWEEN UNHEX(?) AND UNHEX(?) AND id <> UNHEX(?) AND fence < ? LIMIT ${
   return { text, values: [...rangeOf(id), id, since] };
 }
 
-export function removePlaces({ table, bounded }: Statements, places: readonly string[]): Statement {
+export function removePlaces(
+  { table, setLockTimeout }: Statements,
+  places: readonly string[],
+): Statement {
   const list = places.map(() => 'UNHEX(?)').join(', ');
-  return { text: `${bounded}DELETE FROM ${table} WHERE id IN (${list})`, values: [...places] };
+  return {
+    text: `${setLockTimeout}DELETE FROM ${table} WHERE id IN (${list})`,
+    values: [...places],
+  };
 }

@@ -3,10 +3,11 @@
  * it. So two tokens can never hold a lock at once, even if the queue is wrong or lost.
  */
 import { clock } from '../../base/clock.js';
+import { within } from '../../base/time-limit.js';
 import type { Attempt } from '../../store.js';
-import { columnOf } from '../shared/sql/rows.js';
 import { isDenied } from './errors.js';
 import { join, placeOf, placesBefore, readQueue, removePlaces, viewOf } from './places.js';
+import { valuesOf } from './results.js';
 import {
   type HashedRequest,
   reservationTtl,
@@ -59,8 +60,8 @@ export class Queue {
   readonly #places = new Map<string, Place>();
   /** The lock that this store took last while others waited. After its release, it is reserved for them. */
   #contended: string | undefined;
-  /** Resolves once no places are being removed in the background. */
-  #removed: Promise<unknown> = Promise.resolve();
+  /** The removals that run in the background, by the place of the token that got the lock. They never reject. */
+  readonly #removals = new Map<string, Promise<unknown>>();
   #isOpen = true;
 
   constructor(statements: Statements, server: Server) {
@@ -172,9 +173,18 @@ export class Queue {
     await this.#remove([placeOf(request)]);
   }
 
+  /**
+   * Waits until the place of a former holder is gone. Until then, the released lock seems reserved for that place, and
+   * other tokens are refused.
+   */
+  async placeRemoved(request: HashedRequest): Promise<void> {
+    const removal = this.#removals.get(placeOf(request));
+    if (removal) await within(reservationTtl, 'no answer', removal).catch(() => {});
+  }
+
   /** Resolves once no places are being removed in the background. */
   async settled(): Promise<void> {
-    await this.#removed;
+    await Promise.all(this.#removals.values());
   }
 
   async #remove(places: readonly string[]): Promise<void> {
@@ -215,13 +225,13 @@ export class Queue {
    */
   #granted(place: string, fence: number, places: string[], dead?: Statement): Attempt {
     this.#places.delete(place);
-    if (places.length > 0 || dead) {
+    if ((places.length > 0 || dead) && !this.#removals.has(place)) {
       const remove = async () => {
-        const others = dead ? columnOf(await this.#server.query(dead)).map(String) : [];
+        const others = dead ? valuesOf(await this.#server.query(dead)) : [];
         await this.#remove([...places, ...others]);
       };
-      // Without the results: each would contain all earlier ones.
-      this.#removed = Promise.allSettled([this.#removed, remove()]).then(() => {});
+      const forget = () => this.#removals.delete(place);
+      this.#removals.set(place, remove().then(forget, forget));
     }
     return { granted: true, fence };
   }

@@ -1,7 +1,7 @@
 /** Removes the rows of locks that nobody has used for a day. */
 import type { Query } from '../../store.js';
-import { columnOf } from '../shared/sql/rows.js';
 import { batch } from '../shared/sweep.js';
+import { valuesOf } from './results.js';
 import type { Statements } from './statements.js';
 
 /**
@@ -11,7 +11,7 @@ import type { Statements } from './statements.js';
  */
 export async function removeStale(query: Query, statements: Statements): Promise<boolean> {
   const stale = statements.findStale();
-  const ids = columnOf(await query(stale.text, stale.values)).map(String);
+  const ids = valuesOf(await query(stale.text, stale.values));
   if (ids.length === 0) return false;
   const removal = statements.removeStale(ids);
   await query(removal.text, removal.values);

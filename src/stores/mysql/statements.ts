@@ -85,7 +85,7 @@ const aDayAgo = `${now} - 86400000000`;
 export class Statements {
   readonly table: string;
   /** The beginning of each statement that may have to wait for a locked row: limits that time. */
-  readonly bounded: string;
+  readonly setLockTimeout: string;
 
   /**
    * @param timeout how long the server may wait for a locked row, in milliseconds. MariaDB rounds it up to seconds.
@@ -95,14 +95,14 @@ export class Statements {
     const seconds = Math.ceil(timeout / 1_000);
     const limits = `innodb_lock_wait_timeout=${seconds}, lock_wait_timeout=${seconds}`;
     this.table = quoted(table);
-    this.bounded = `/*M! SET STATEMENT ${limits} FOR */ `;
+    this.setLockTimeout = `/*M! SET STATEMENT ${limits} FOR */ `;
   }
 
   /** Takes a free lock. Returns the fence if the token holds the lock now, or else {@link reserved} or {@link held}. */
   acquire({ id, holder, ttl }: HashedRequest): Statement {
     const refusal = `IF(ends <= ${now}, ${reserved}, IF(holder = VALUES(holder), fence,
       ${held} + LEAST((ends - ${now}) DIV 1000, ${longestTtl})))`;
-    const text = `${this.bounded}INSERT INTO ${this.table} (id, holder, ends, fence)
+    const text = `${this.setLockTimeout}INSERT INTO ${this.table} (id, holder, ends, fence)
 VALUES (UNHEX(?), UNHEX(?), ${endIn('?')}, LAST_INSERT_ID(GREATEST(${now}, ${smallestFence})))
 ON DUPLICATE KEY UPDATE
   fence = IF(${isOpen}, LAST_INSERT_ID(GREATEST(fence + 1, VALUES(fence))),
@@ -119,7 +119,7 @@ ON DUPLICATE KEY UPDATE
    * @param others whether other tokens may wait.
    */
   takeAsFirst({ id, holder, ttl }: HashedRequest, others: boolean): Statement {
-    const text = `${this.bounded}UPDATE ${this.table} SET
+    const text = `${this.setLockTimeout}UPDATE ${this.table} SET
   fence = LAST_INSERT_ID(GREATEST(fence + 1, ${now}, ${smallestFence})),
   holder = UNHEX(?),
   ends = ${endIn('?')}${others ? ` + ${isAwaited}` : ''}
@@ -129,7 +129,7 @@ WHERE id = UNHEX(?) AND (ends <= ${now} OR holder = ${reservationFor})`;
 
   /** Returns the fence, or 0 if the token does not hold the lock. */
   extend({ id, holder, ttl }: HashedRequest): Statement {
-    const text = `${this.bounded}UPDATE ${this.table} SET
+    const text = `${this.setLockTimeout}UPDATE ${this.table} SET
   ends = IF(LAST_INSERT_ID(fence), ${endIn('?')} + ${isAwaited}, ends)
 WHERE id = UNHEX(?) AND ${isOurs}`;
     return { text, values: [ttl, id, holder] };
@@ -137,28 +137,28 @@ WHERE id = UNHEX(?) AND ${isOurs}`;
 
   /** Marks a lock for which others wait: its release then reserves it for the queue. */
   markAwaited({ id }: HashedRequest): Statement {
-    const text = `${this.bounded}UPDATE ${this.table} SET ends = (ends + 998) DIV 1000 * 1000 + 1
+    const text = `${this.setLockTimeout}UPDATE ${this.table} SET ends = (ends + 998) DIV 1000 * 1000 + 1
 WHERE id = UNHEX(?) AND ends > ${now} AND NOT ${isAwaited}`;
     return { text, values: [id] };
   }
 
   /** Returns the fence, or 0 if the token did not hold the lock. */
   release({ id, holder }: HashedRequest): Statement {
-    const text = `${this.bounded}UPDATE ${this.table} SET ends = IF(LAST_INSERT_ID(fence), ${released}, ends)
+    const text = `${this.setLockTimeout}UPDATE ${this.table} SET ends = IF(LAST_INSERT_ID(fence), ${released}, ends)
 WHERE id = UNHEX(?) AND ${isOurs}`;
     return { text, values: [id, holder] };
   }
 
   /** Frees a lock that is reserved for the token. */
   cancelReservation({ id, holder }: HashedRequest): Statement {
-    const text = `${this.bounded}UPDATE ${this.table} SET ends = ${released}
+    const text = `${this.setLockTimeout}UPDATE ${this.table} SET ends = ${released}
 WHERE id = UNHEX(?) AND holder = ${reservationFor} AND ends > ${now}`;
     return { text, values: [id, holder] };
   }
 
   /** Releases the lock, and reserves it for the heir. Returns the fence, or 0 if the token did not hold the lock. */
   releaseTo(heir: HashedRequest, { id, holder }: HashedRequest): Statement {
-    const text = `${this.bounded}UPDATE ${this.table} SET
+    const text = `${this.setLockTimeout}UPDATE ${this.table} SET
   ends = IF(LAST_INSERT_ID(fence), ${endIn(reservationTtl)} + ${isAwaited}, ends),
   holder = ${reservationFor}
 WHERE id = UNHEX(?) AND ${isOurs}`;
@@ -186,7 +186,7 @@ WHERE id = UNHEX(?) AND ${isOurs}`;
   /** Deletes those of the rows that are still stale. */
   removeStale(ids: string[]): Statement {
     const list = ids.map(() => 'UNHEX(?)').join(', ');
-    const text = `${this.bounded}DELETE FROM ${this.table} WHERE id IN (${list}) AND ${used} < ${aDayAgo}`;
+    const text = `${this.setLockTimeout}DELETE FROM ${this.table} WHERE id IN (${list}) AND ${used} < ${aDayAgo}`;
     return { text, values: ids };
   }
 }

@@ -28,7 +28,7 @@ const pools = {
     return { client: pool, [Symbol.asyncDispose]: () => pool.end() };
   },
   mariadb(port: number) {
-    const pool = mariadb.createPool(address(port));
+    const pool = mariadb.createPool({ ...address(port), connectTimeout: 9_000 });
     return { client: pool, [Symbol.asyncDispose]: () => pool.end() };
   },
 };
@@ -124,6 +124,20 @@ describe('mysql: a failover', { concurrency: true }, () => {
       );
     });
 
+    test(`${name}: replacing a connection fails no request of the application`, async () => {
+      await using pool = open(ports()[1]);
+      const client = pool.client as mysql2.Pool;
+      const transaction = await client.getConnection();
+      await transaction.beginTransaction();
+      await client.query('SET SESSION TRANSACTION READ ONLY');
+      const store = new MysqlStore(client);
+      const failing = assert.rejects(store.extend(name, 'ours', 1_000), { errno: 1792 });
+      await Promise.all([failing, client.query('DO 0'), client.query('DO 0')]);
+      assert.equal(await store.extend(name, 'ours', 1_000), false);
+      await transaction.commit();
+      transaction.release();
+    });
+
     test(`${name}: the error says that all connections are busy`, async () => {
       await using pool = open(ports()[1]);
       const store = new MysqlStore(pool.client, { timeout: 300 });
@@ -144,8 +158,7 @@ describe('mysql: a failover', { concurrency: true }, () => {
       sockets.push((connection as never as { stream: Socket }).stream);
     });
     const store = new MysqlStore(pool.client, { timeout: 500 });
-    await (await tryAcquire(store, 'alive'))?.release();
-    await store.settled();
+    await pool.client.query('DO 0');
     proxy.silence();
     await assert.rejects(tryAcquire(store, 'alive'), StoreError);
     await eventually('its socket is closed', () => sockets.some((socket) => socket.destroyed));

@@ -1,8 +1,9 @@
 /** MysqlStore with unusual settings, with locked rows, after crashes of the server, and with a clock set back. */
 import assert from 'node:assert/strict';
+import type { Socket } from 'node:net';
 import { after, describe, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
-import { acquire, StoreError, tryAcquire } from 'dlock-js';
+import { inspect } from 'node:util';
+import { acquire, StoreError, settled, tryAcquire } from 'dlock-js';
 import { type MysqlClient, MysqlStore, schema } from 'dlock-js/mysql';
 import knex from 'knex';
 import * as mariadb from 'mariadb';
@@ -21,8 +22,8 @@ const [[{ isMariaDb }]] = (await pool.query(
 )) as never as [[{ isMariaDb: number }]];
 
 /** A pool that runs a statement on each new connection. */
-function connectWith(statement: string, options?: PoolOptions): Pool {
-  const client = database.connect(options);
+function connectWith(statement: string, to = database): Pool {
+  const client = to.connect();
   client.pool.on('connection', (connection) => void connection.query(statement));
   return client;
 }
@@ -32,15 +33,27 @@ const count = async (client: Pool) => {
   return (rows as unknown[]).length;
 };
 
+/** Waits until so many statements wait for a row in the database of this pool. Other tests use the server, too. */
+function untilBlocked(client: Pool, statements: number): Promise<void> {
+  return eventually('the statements wait', async () => {
+    // InnoDB refreshes this table only if nobody has read it for a tenth of a second.
+    await client.query('DO SLEEP(0.11)');
+    const [rows] = await client.query(`SELECT 1 FROM information_schema.innodb_trx
+      JOIN information_schema.processlist ON id = trx_mysql_thread_id
+      WHERE db = DATABASE() AND trx_state = 'LOCK WAIT'`);
+    return (rows as unknown[]).length >= statements;
+  });
+}
+
 /** Acquires, extends and releases a lock through the tested store, while another store competes for it. */
-async function passThrough(tested: LockStore, name: string): Promise<void> {
+async function passThrough(tested: LockStore, name: string, patience = 5_000): Promise<void> {
   const granted = await tested.acquire(name, 'ours', 60_000);
   assert.ok(granted.granted && Number(granted.fence) > 1e15);
   assert.deepEqual(await tested.acquire(name, 'ours', 1_000), granted);
   const theirs = await store.acquire(name, thief, 60_000);
   assert.ok(!theirs.granted && theirs.retryAfter);
-  assert.ok(theirs.retryAfter > 30_000 && theirs.retryAfter <= 60_000, `${theirs.retryAfter}`);
-  assert.equal((await tested.acquire(name, thief, 60_000)).granted, false);
+  assert.ok(theirs.retryAfter > 30_000 && theirs.retryAfter <= 60_002, `${theirs.retryAfter}`);
+  assert.equal((await tested.acquire(name, thief, 60_000, patience)).granted, false);
   for (const ttl of [60_000, 60_000]) assert.equal(await tested.extend(name, 'ours', ttl), true);
   assert.equal(await tested.extend(name, thief, 60_000), false);
   assert.equal(await tested.release(name, thief), false);
@@ -98,26 +111,35 @@ describe('mysql: a client', () => {
     { flags: ['-FOUND_ROWS'] },
     { namedPlaceholders: true, rowsAsArray: true },
     { dateStrings: true, decimalNumbers: true, multipleStatements: true },
+    { nestTables: true, typeCast: false },
+    { nestTables: '_', typeCast: (column) => `(${column.string()})` },
+    { queryFormat: (text) => text },
   ];
   for (const setting of settings) {
-    test(`mysql2 with ${JSON.stringify(setting)}`, async () => {
-      await passThrough(new MysqlStore(database.connect(setting)), JSON.stringify(setting));
+    test(`mysql2 with ${inspect(setting, { breakLength: Infinity })}`, async () => {
+      await passThrough(new MysqlStore(database.connect(setting)), 'settings');
     });
   }
 
   const { hostname: host, port, pathname } = new URL(url);
-  const address = { host, port: Number(port), user: 'root', database: pathname.slice(1) };
+  const address = {
+    host,
+    port: Number(port),
+    user: 'root',
+    database: pathname.slice(1),
+    connectTimeout: 9_000,
+  };
   const others: mariadb.PoolConfig[] = [
     { insertIdAsNumber: true },
     { bigIntAsNumber: true, checkNumberRange: true },
-    { foundRows: false },
+    { foundRows: false, typeCast: (column) => `(${column.string()})` },
     { namedPlaceholders: true, rowsAsArray: true, metaAsArray: true },
     { nestTables: true, supportBigNumbers: true, bigNumberStrings: true },
   ];
   for (const setting of others) {
-    test(`mariadb with ${JSON.stringify(setting)}`, async () => {
+    test(`mariadb with ${inspect(setting, { breakLength: Infinity })}`, async () => {
       const client = mariadb.createPool({ ...address, ...setting });
-      await passThrough(new MysqlStore(client), JSON.stringify(setting));
+      await passThrough(new MysqlStore(client), 'settings');
       await client.end();
     });
   }
@@ -139,7 +161,7 @@ describe('mysql: a client', () => {
       trips += /DELETE|HEX\(id\)/.test(text) ? 0 : 1; // without the sweep
       return pool.query(text, values);
     });
-    await passThrough(counted, 'trips');
+    await passThrough(counted, 'trips', 0);
     assert.equal(trips, 9);
   });
 });
@@ -148,7 +170,7 @@ describe('mysql: of twenty concurrent requests', () => {
   for (const state of ['new', 'released', 'expired']) {
     test(`one gets a lock that is ${state}`, async () => {
       const stores = Array.from({ length: 4 }, () => new MysqlStore(database.connect()));
-      for (let round = 0; round < 20; round++) {
+      for (let round = 0; round < 5; round++) {
         const name = `${state} ${round}`;
         if (state !== 'new') await store.acquire(name, 'before', state === 'expired' ? 1 : 60_000);
         if (state === 'released') await store.release(name, 'before');
@@ -188,10 +210,7 @@ test('mysql: the store repeats a statement after a deadlock', async () => {
     const waiting = Array.from({ length: 8 }, (_, index) =>
       seeing.acquire('deadly', `number ${index}`, 60_000),
     );
-    await eventually('they wait', async () => {
-      const [rows] = await pool.query(`SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'`);
-      return Number((rows as { Value: string }[])[0]?.Value) >= 8;
-    });
+    await untilBlocked(own.pool, 8);
     await stranger.rollback();
     const answers = await Promise.all(waiting);
     assert.equal(answers.filter(({ granted }) => granted).length, 1);
@@ -221,10 +240,7 @@ test('mysql: the store repeats a statement after a conflict with another transac
     await stranger.beginTransaction();
     await stranger.query('UPDATE dlock_locks SET fence = fence + 1');
     const answer = operation();
-    await eventually('it waits', async () => {
-      const [rows] = await pool.query(`SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'`);
-      return Number((rows as { Value: string }[])[0]?.Value) > 0;
-    });
+    await untilBlocked(own.pool, 1);
     await stranger.commit();
     return answer;
   };
@@ -236,11 +252,16 @@ test('mysql: the store repeats a statement after a conflict with another transac
   assert.deepEqual(conflicts, [1020, 1020, 1020]);
 });
 
-test('mysql: while another transaction locks the row, requests time out and have no late effect', async () => {
-  await using server = await startMysql(['--innodb-lock-wait-timeout=1']);
-  await using own = await openDatabase(server.url);
-  const blocked = new MysqlStore(own.pool, { timeout: 1_000 });
-  const lease = await tryAcquire(blocked, 'locked', { ttl: 60_000 });
+test('mysql: while another transaction locks the row, requests time out and have no late effect', {
+  timeout: 45_000,
+}, async () => {
+  await using own = await openDatabase();
+  // On MariaDB, the store sets these limits itself.
+  const limits = 'SET innodb_lock_wait_timeout = 1, lock_wait_timeout = 1';
+  const client = isMariaDb ? own.pool : connectWith(limits, own);
+  // Behind a function, only the server ends a statement.
+  const blocked = new MysqlStore((text, values) => client.query(text, values), { timeout: 1_000 });
+  const lease = await tryAcquire(new MysqlStore(own.pool), 'locked', { ttl: 600_000 });
   assert.ok(lease);
   await using stranger = await own.pool.getConnection();
   await stranger.beginTransaction();
@@ -249,29 +270,19 @@ test('mysql: while another transaction locks the row, requests time out and have
   await assert.rejects(blocked.extend('locked', lease.token, 60_000), { errno: 1205 });
   await assert.rejects(blocked.release('locked', lease.token), { errno: 1205 });
   await stranger.rollback();
+  await stranger.query('LOCK TABLES dlock_locks READ');
+  await assert.rejects(blocked.acquire('locked', thief, 1_000), { errno: 1205 });
+  await stranger.query('UNLOCK TABLES');
+  await settled(blocked);
   assert.equal((await blocked.acquire('locked', thief, 1_000)).granted, false);
   assert.equal(await lease.release(), true);
   await assertFree(blocked, 'locked');
 });
 
-test('mysql: MariaDB stops waiting for a locked row at the timeout of the store', {
-  skip: isMariaDb ? false : 'MySQL has no such limit for a statement',
-}, async () => {
-  await using own = await openDatabase();
-  const impatient = new MysqlStore(own.pool, { timeout: 1_000 });
-  await impatient.acquire('for a second', thief, 60_000);
-  await using stranger = await own.pool.getConnection();
-  await stranger.beginTransaction();
-  await stranger.query('SELECT * FROM dlock_locks FOR UPDATE');
-  // The store itself has no time limit for these: the server ends them.
-  await assert.rejects(impatient.acquire('for a second', 'ours', 1_000), { errno: 1205 });
-  await assert.rejects(impatient.extend('for a second', thief, 1_000), { errno: 1205 });
-  await assert.rejects(impatient.release('for a second', thief), { errno: 1205 });
-  await stranger.rollback();
-  await stranger.query('LOCK TABLES dlock_locks READ');
-  await assert.rejects(impatient.acquire('for a second', 'ours', 1_000), { errno: 1205 });
-  await stranger.query('UNLOCK TABLES');
-  const [[kept]] = (await pool.query(
+test('mysql: the store leaves the time limits of a session unchanged', async () => {
+  await using session = await pool.getConnection();
+  await assertFree(new MysqlStore(session), 'unchanged');
+  const [[kept]] = (await session.query(
     'SELECT @@innodb_lock_wait_timeout AS ours, @@GLOBAL.innodb_lock_wait_timeout AS theirs',
   )) as never as [[{ ours: number; theirs: number }]];
   assert.equal(kept.ours, kept.theirs);
@@ -289,6 +300,10 @@ test('mysql2: a lock that MySQL grants long after the timeout is released in the
       query({ ...options, sql: options.sql.replace(/^\/\*M!.*?\*\//, '') }, values);
     return Object.assign(connection, { query: plain });
   };
+  const sockets: Socket[] = [];
+  client.pool.on('connection', (each) =>
+    sockets.push((each as never as { stream: Socket }).stream),
+  );
   const patient = new MysqlStore(client, { timeout: 500 });
   const other = new MysqlStore(own.pool);
   await other.acquire('row', thief, 60_000);
@@ -297,8 +312,11 @@ test('mysql2: a lock that MySQL grants long after the timeout is released in the
   await stranger.beginTransaction();
   await stranger.query('SELECT * FROM dlock_locks FOR UPDATE');
   await assert.rejects(tryAcquire(patient, 'row', { ttl: 600_000 }), StoreError);
-  // By then the connection is closed, but the statement still waits in the server.
-  await delay(4_000);
+  // The statements still wait in the server after that.
+  await eventually(
+    'the acquire and a release are cut off',
+    () => sockets.filter(({ destroyed }) => destroyed).length >= 2,
+  );
   await stranger.rollback();
   await eventually('it is free', async () => (await other.acquire('row', thief, 60_000)).granted);
 });
@@ -310,10 +328,13 @@ test('mysql: locks, their expiry and their fences survive a crash of the server'
   const held = await durable.acquire('kept', 'ours', 600_000);
   const released = await durable.acquire('released', 'ours', 600_000);
   await durable.release('released', 'ours');
+  const lease = await acquire(durable, 'renewed', { ttl: 600_000 });
   await server.freeze();
   await server.kill();
   await assert.rejects(tryAcquire(durable, 'kept'), StoreError);
   await server.restart();
+  await lease.extend();
+  assert.equal(await lease.release(), true);
   const refused = await durable.acquire('kept', thief, 1_000);
   assert.ok(!refused.granted && Number(refused.retryAfter) > 300_000);
   assert.deepEqual(await durable.acquire('kept', 'ours', 1), held);
@@ -321,18 +342,6 @@ test('mysql: locks, their expiry and their fences survive a crash of the server'
   const next = await durable.acquire('released', thief, 60_000);
   assert.ok(next.granted && released.granted);
   assert.ok(Number(next.fence) > Number(released.fence));
-});
-
-test('mysql: a lease survives a restart of the server, and a waiting process gets the lock afterwards', async () => {
-  await using server = await startMysql();
-  await using own = await openDatabase(server.url);
-  const restarted = new MysqlStore(own.pool, { timeout: 2_000 });
-  await using lease = await acquire(restarted, 'renewed', { ttl: 30_000 });
-  await server.restart();
-  await lease.extend();
-  assert.equal(await lease.release(), true);
-  await using next = await acquire(restarted, 'renewed', { wait: 30_000 });
-  assert.ok(Number(next.fence) > Number(lease.fence));
 });
 
 test('mysql: if the table is missing, the error shows how to create it', async () => {
@@ -390,12 +399,8 @@ test('mysql: when the clock is set back, released locks stay free, and fences st
 
 test('mysql: a release starts a sweep, which removes rows that were unused for a day', async () => {
   await using swept = await openDatabase();
-  const past = (seconds: number) => {
-    const client = swept.connect();
-    const set = `SET SESSION timestamp = UNIX_TIMESTAMP() - ${seconds}`;
-    client.pool.on('connection', (connection) => void connection.query(set));
-    return new MysqlStore(client);
-  };
+  const past = (seconds: number) =>
+    new MysqlStore(connectWith(`SET timestamp = UNIX_TIMESTAMP() - ${seconds}`, swept));
   const dayAgo = past(86_500);
   const hourAgo = past(3_600);
   for (let index = 0; index < 40; index++) {

@@ -1,12 +1,11 @@
 /** The queue of a MysqlStore, whose waiting processes poll. */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { AcquireTimeoutError, acquire, tryAcquire } from 'dlock-js';
+import { acquire, tryAcquire } from 'dlock-js';
 import { MysqlStore } from 'dlock-js/mysql';
-import { altered, eventually, thief } from '../../../../src/testing/fixture.js';
+import { assertFree, assertTaken, eventually, thief } from '../../../../src/testing/fixture.js';
 import { openDatabase } from '../../../support/mysql.js';
-import { lineUpFor } from '../shared/fairness-cases.js';
-import { assertEven, assertInOrder, takeTurns } from '../shared/turn-taker.js';
+import { testInTurn } from '../shared/fairness-cases.js';
 
 const database = await openDatabase();
 after(() => database[Symbol.asyncDispose]());
@@ -29,42 +28,52 @@ const rowsOf = async (name: string): Promise<number> => {
   return (rows as unknown[]).length;
 };
 const waiting = async (name: string) => (await rowsOf(name)) - 1;
-const engine = { store, url, waiting };
 
-describe('mysql: the queue', { concurrency: 3 }, () => {
-  test('processes get the lock in the order in which they began to wait', async () => {
-    const takers = await lineUpFor(engine, 'order', 4);
-    await store.release('order', thief);
-    await assertInOrder(takers);
-  });
+const start = Math.floor(Date.now() / 1_000);
+/** Sends statements for which the clock of the server stands still, `ms` after the start of this file. */
+function queryAt(ms: number) {
+  const client = database.connect();
+  client.pool.on('connection', (each) => void each.query(`SET timestamp = ${start + ms / 1_000}`));
+  return (text: string, values: unknown[]) => client.query(text, values);
+}
+const frozen = new MysqlStore(queryAt(0));
 
-  test('after the first three waiting processes are killed, the fourth gets the lock half a second after its release', async () => {
-    const takers = await lineUpFor(engine, 'killed', 4);
-    await Promise.all(takers.slice(0, 3).map((taker) => taker.end('SIGKILL')));
-    const start = performance.now();
-    await store.release('killed', thief);
-    await takers[3]?.outcome();
-    const waited = performance.now() - start;
-    assert.ok(waited > 400 && waited < 3_000, `${waited} ms`);
-    await eventually(
-      'the places of the killed processes are removed',
-      async () => (await waiting('killed')) === 0,
-    );
-  });
+async function isGranted(name: string, token: string, asked = frozen): Promise<boolean> {
+  return (await asked.acquire(name, token, 60_000, patience)).granted;
+}
 
-  test('a frozen process does not block those behind it, and gets the lock later', async () => {
-    const [next, behind] = await lineUpFor(engine, 'frozen', 2);
-    next.child.kill('SIGSTOP');
-    await store.release('frozen', thief);
-    const [fence = NaN] = (await behind.outcome()).fences;
-    next.child.kill('SIGCONT');
-    assert.ok(Number((await next.outcome()).fences[0]) > fence);
-  });
+/** The thief takes the lock, and these tokens join its queue. */
+async function lineUp(name: string, ...tokens: string[]): Promise<void> {
+  assert.equal(await isGranted(name, thief), true);
+  for (const token of tokens) assert.equal(await isGranted(name, token), false);
+}
 
-  test('four processes get the lock equally often, and leave no places behind', async () => {
-    assertEven(await takeTurns(url, 'turns', [1, 1, 1, 1]));
-    await eventually('nobody has a place', async () => (await waiting('turns')) === 0);
-  });
+describe('mysql: the queue', () => testInTurn(() => ({ store, url, waiting })));
+
+test('mysql: dead processes keep a free lock from a caller that does not wait for half a second, once', async () => {
+  await lineUp('dead', first, second);
+  await frozen.release('dead', thief);
+  await assertTaken(new MysqlStore(queryAt(490)), 'dead');
+  const later = new MysqlStore(queryAt(510));
+  for (let round = 0; round < 3; round++) await assertFree(later, 'dead');
+});
+
+test('mysql: a process that waits behind dead ones gets the lock, and removes their places', async () => {
+  await lineUp('behind', first, second);
+  await frozen.release('behind', thief);
+  let query = queryAt(490);
+  const behind = new MysqlStore((text, values) => query(text, values));
+  assert.equal(await isGranted('behind', third, behind), false);
+  query = queryAt(560);
+  assert.equal(await isGranted('behind', third, behind), true);
+  await behind.settled();
+  assert.equal(await waiting('behind'), 0);
+});
+
+test('mysql: a process that gives up as the holder releases leaves the lock free', async () => {
+  await lineUp('in vain', first);
+  await Promise.all([frozen.release('in vain', thief), frozen.release('in vain', first)]);
+  await assertFree(frozen, 'in vain');
 });
 
 test('mysql: without contention, a lock takes two statements, also after others have waited', async () => {
@@ -87,28 +96,26 @@ test('mysql: without contention, a lock takes two statements, also after others 
   assert.equal(texts.length, 2, texts.join('\n'));
 });
 
-test('mysql: a process that has stopped waiting does not keep others from the lock', async () => {
-  await store.acquire('in vain', thief, 60_000);
-  await assert.rejects(acquire(store, 'in vain', { wait: 200 }), AcquireTimeoutError);
-  await eventually('its place is gone', async () => (await waiting('in vain')) === 0);
-  await store.release('in vain', thief);
-  const lease = await tryAcquire(store, 'in vain');
-  assert.equal(await lease?.release(), true);
-});
-
 test('mysql: an heir gets the lock ahead of the queue, unless it gives up', async () => {
   const name = 'heir';
-  await store.acquire(name, thief, 60_000);
-  assert.equal((await store.acquire(name, first, 60_000, patience)).granted, false);
-  assert.equal(await store.release(name, thief, second), true);
-  assert.equal((await store.acquire(name, first, 60_000, patience)).granted, false);
-  assert.equal(await store.extend(name, second, 60_000), false, 'a promise is no lease');
-  assert.equal((await store.acquire(name, second, 60_000, patience)).granted, true);
-  assert.equal(await store.extend(name, second, 60_000), true);
-  assert.equal(await store.release(name, second, third), true);
-  assert.equal(await store.release(name, third), false, 'the heir gives up');
-  assert.equal((await store.acquire(name, first, 60_000, patience)).granted, true);
-  assert.equal(await store.release(name, first), true);
+  await lineUp(name, first);
+  assert.equal(await frozen.release(name, third, second), false, 'only the holder names an heir');
+  assert.equal(await frozen.release(name, thief, second), true);
+  assert.equal(await isGranted(name, first), false);
+  assert.equal(await frozen.extend(name, second, 60_000), false, 'a reservation is no lease');
+  assert.equal(await isGranted(name, second), true);
+  assert.equal(await frozen.release(name, second, third), true);
+  assert.equal(await frozen.release(name, third), false, 'the heir gives up');
+  assert.equal(await isGranted(name, first), true);
+});
+
+test('mysql: an heir that gives up too late does not free the lock of the next holder', async () => {
+  await lineUp('late');
+  await frozen.release('late', thief, first);
+  const later = new MysqlStore(queryAt(1_000));
+  assert.equal(await isGranted('late', second, later), true);
+  await frozen.release('late', first);
+  await assertTaken(later, 'late');
 });
 
 test('mysql: if the place or the lock is deleted from the table, the process still gets the lock', async () => {
@@ -133,20 +140,13 @@ test('mysql: without the privilege to delete rows, processes wait without a plac
   await pool.query(`GRANT SELECT, INSERT, UPDATE ON ${pathname.slice(1)}.* TO ${user}`);
   const modest = new MysqlStore(database.connect({ user, password: 'swordfish' }));
   const name = 'modest';
-  for (let round = 0; round < 4; round++) {
-    const holder = await acquire(store, name);
-    let refusals = 0;
-    const asking = altered(modest, {
-      async acquire(...request) {
-        const attempt = await modest.acquire(...request);
-        refusals += attempt.granted ? 0 : 1;
-        return attempt;
-      },
-    });
-    const waits = acquire(asking, name);
-    await eventually('it is refused', () => refusals > 0);
-    await holder.release();
-    assert.equal(await (await waits).release(), true);
+  let holder = thief;
+  await modest.acquire(name, holder, 60_000);
+  for (const token of [first, second, third]) {
+    assert.equal(await isGranted(name, token, modest), false);
+    assert.equal(await modest.release(name, holder), true);
+    await eventually('it is granted', () => isGranted(name, token, modest));
+    holder = token;
     await modest.settled();
   }
   assert.equal(await waiting(name), 1, 'only the first place could not be removed');

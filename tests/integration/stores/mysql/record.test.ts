@@ -25,11 +25,17 @@ testRecording({
 });
 
 const { hostname: host, port, pathname } = new URL(url);
-const address = { host, port: Number(port), user: 'root', database: pathname.slice(1) };
+const address = {
+  host,
+  port: Number(port),
+  user: 'root',
+  database: pathname.slice(1),
+  connectTimeout: 9_000,
+};
 
 const clients: Transactions = {
-  async mariadb(work) {
-    const connection = await mariadb.createConnection(address);
+  async 'mariadb, with nestTables'(work) {
+    const connection = await mariadb.createConnection({ ...address, nestTables: true });
     await connection.beginTransaction();
     await work((text, values) => connection.query(text, values));
     await connection.commit();

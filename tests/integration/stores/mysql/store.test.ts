@@ -25,7 +25,13 @@ testStore({
 });
 
 const { hostname: host, port, pathname } = new URL(url);
-const address = { host, port: Number(port), user: 'root', database: pathname.slice(1) };
+const address = {
+  host,
+  port: Number(port),
+  user: 'root',
+  database: pathname.slice(1),
+  connectTimeout: 9_000,
+};
 
 testStore({
   name: 'MysqlStore, mariadb',

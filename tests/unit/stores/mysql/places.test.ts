@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MysqlStore } from '../../../../src/stores/mysql/index.js';
-import { settled } from '../../../support/fake-clock.js';
+import { settled, useFakeClock } from '../../../support/fake-clock.js';
+import { collectGarbage } from '../../../support/gc.js';
 
+const clock = useFakeClock();
 const [held, fence, now] = [100, 10 ** 15, 10 ** 15];
 
 test('the results of removals in the background are not kept', async () => {
-  assert.ok(globalThis.gc, 'run with --expose-gc');
   const errors: WeakRef<Error>[] = [];
   const store = new MysqlStore(async (text) => {
     if (text.startsWith('SELECT')) return [{ seen: `${now} ${now + 1_000} ${fence} 0 0 1` }];
@@ -23,12 +24,34 @@ test('the results of removals in the background are not kept', async () => {
   await store.settled();
   for (let round = 0; round < 8; round++) {
     await settled();
-    globalThis.gc();
+    collectGarbage();
   }
   assert.deepEqual(
     errors.map((error) => error.deref()),
     [undefined, undefined, undefined],
   );
+});
+
+test('a release waits until the place of the holder is removed, but no longer than a reservation lasts', async () => {
+  let remove = (_answer: object) => {};
+  const store = new MysqlStore(async (text) => {
+    if (text.includes('CONCAT_WS')) return [{ seen: `${now} ${now + 1_000} ${fence} 0 0 1` }];
+    if (text.includes('DELETE'))
+      return new Promise((resolve) => {
+        remove = resolve;
+      });
+    return text.startsWith('SELECT')
+      ? []
+      : { insertId: text.includes('INSERT INTO') ? held : fence };
+  });
+  for (const end of [() => remove({}), () => clock.advance(200)]) {
+    await store.acquire('import', 'one', 1_000, 2_000);
+    const released = store.release('import', 'one');
+    await clock.advance(400);
+    assert.equal(await Promise.race([released, 'pending']), 'pending');
+    await end();
+    assert.equal(await released, true);
+  }
 });
 
 test('a waiting token is forgotten even if its release fails', async () => {

@@ -67,6 +67,11 @@ test('a server that answers every statement with an error gets few new connectio
   assert.ok(diskFull <= 5, `${diskFull} connections`);
 });
 
+test('a locked row or a missing table costs the pool no connection', async () => {
+  for (const errno of [1205, 1146])
+    assert.equal(await destroyedBy({ errno, sqlState: 'HY000' }), 0);
+});
+
 test('connections that are lost or read-only are destroyed at once', async () => {
   assert.equal(await destroyedBy({ code: 'PROTOCOL_CONNECTION_LOST', fatal: true }), 100);
   assert.equal(await destroyedBy({ errno: 1290, sqlState: 'HY000' }), 100);
