@@ -23,7 +23,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'suspensions of the machine are not noticed',
     file: 'base/clock.ts',
-    text: 'if (step > smallestStep) suspended += step;',
+    text: 'suspended += step;',
     replacement: '',
   },
   {
@@ -246,7 +246,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'the place in the queue stays when the last waiter leaves',
     file: 'waiting/local-queue.ts',
-    text: '    this.#place?.giveBack();\n',
+    text: '    else place.giveBack();\n',
     replacement: '',
   },
   {

@@ -1,6 +1,6 @@
 /**
- * Compiles the core of the library and its quorum, so that each simulated process runs its own copy. A copy has its own
- * registries, clock and random numbers, and the same seed repeats all that it does.
+ * Compiles the core of the library, QuorumStore and MemcacheStore, so that each simulated process runs its own copy. A
+ * copy has its own registries, clock and random numbers, and the same seed repeats all that it does.
  */
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -8,10 +8,12 @@ import { fileURLToPath } from 'node:url';
 import { compileFunction } from 'node:vm';
 import { build, type Plugin } from 'esbuild';
 import type { useClock } from '../../src/base/clock.js';
+import type { MemcacheStore } from '../../src/stores/memcache/index.js';
 import type { QuorumStore } from '../../src/stores/quorum/index.js';
 
 export type Core = typeof import('../../src/index.js') & {
   useClock: typeof useClock;
+  MemcacheStore: typeof MemcacheStore;
   QuorumStore: typeof QuorumStore;
 };
 
@@ -44,6 +46,7 @@ const root = fileURLToPath(new URL('../../', import.meta.url));
 const entry = `
   export * from './src/index.ts';
   export { useClock } from './src/base/clock.ts';
+  export { MemcacheStore } from './src/stores/memcache/index.ts';
   export { QuorumStore } from './src/stores/quorum/index.ts';
 `;
 

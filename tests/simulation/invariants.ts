@@ -7,6 +7,7 @@
  * - `exclusion.ts`, `fairness.ts`, `orphans.ts`: the state of the servers after every step
  * - `request-checker.ts`: each request to the store, and its answer
  * - `caller.ts`, `group.ts`, `leader.ts`: the result of a call to the library
+ * - `memcached/run.ts`: the real MemcacheStore and its queue
  *
  * Then add a mutant that breaks it. A mutant that survives shows that the check is too weak, or that hardly any run
  * reaches it.
@@ -33,6 +34,7 @@ export type Invariant =
   // Leaks
   | 'no lock stays taken without a holder'
   | 'no place in the queue is left behind'
+  | 'a lock without a holder or a live waiter can soon be taken'
   | 'nothing leaks'
   | 'no unhandled rejection'
   | 'no uncaught exception'

@@ -1,6 +1,7 @@
 /** All mutants, each group with the scenarios in which the simulation must notice them. */
 import type { Mutant } from './core.js';
 import { coreMutants } from './core-mutants.js';
+import { memcachedMutants } from './memcached/mutants.js';
 import { quorumMutants } from './quorum-mutants.js';
 import { scripts } from './scenarios.js';
 import { serverMutants } from './server-mutants.js';
@@ -21,4 +22,5 @@ export const mutantGroups: readonly MutantGroup[] = [
   { group: 'sharing', mutants: sharingMutants, scripts: scripts.core },
   { group: 'several', mutants: severalMutants, scripts: scripts.several },
   { group: 'quorum', mutants: quorumMutants, scripts: scripts.quorum },
+  { group: 'memcached', mutants: memcachedMutants, scripts: scripts.memcached },
 ];

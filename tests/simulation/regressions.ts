@@ -1,4 +1,5 @@
 /** Scripts that once broke an invariant, shrunk to the steps that matter. Every test run plays them. */
+import type { AnyScript } from './run.js';
 import type { Script, Take, TakeAll } from './script.js';
 import type { Fate } from './wire.js';
 
@@ -54,7 +55,21 @@ const steady: Script['processes'][number] = {
   fates: [],
 };
 
-export const regressions: readonly { readonly title: string; readonly script: Script }[] = [
+export const regressions: readonly { readonly title: string; readonly script: AnyScript }[] = [
+  {
+    title: 'an heir that gives up during the release leaves no reservation in Memcached',
+    script: {
+      seed: 1,
+      latency: 1,
+      tick: 0,
+      calls: [
+        { after: 0, process: 0, wait: 0, hold: 40, fate: 'stays', lag: 0, release: 1 },
+        { after: 5, process: 1, wait: 999, hold: 5, fate: 'stays', lag: 0, release: 1 },
+        { after: 5, process: 1, wait: 999, hold: 5, fate: 'gives up', lag: 0, release: 2 },
+        { after: 5, process: 2, wait: 200, hold: 5, fate: 'stays', lag: 0, release: 1 },
+      ],
+    },
+  },
   {
     // An older request delayed the failed acquire by 300 ms, longer than the library allows for. So the acquire took
     // effect after the library had stopped releasing it.

@@ -4,6 +4,8 @@ import { Checker } from './checker.js';
 import { Connection } from './connection.js';
 import type { compileCore } from './core.js';
 import { must, Violation } from './invariants.js';
+import { MemcachedRun } from './memcached/run.js';
+import type { MemcachedScript } from './memcached/scenarios.js';
 import { SimulatedProcess } from './process.js';
 import { lapse } from './program.js';
 import type { Action, ProcessTraits, Restart, Script, Step } from './script.js';
@@ -13,6 +15,7 @@ import type { Fate } from './wire.js';
 import { randomFrom, World } from './world.js';
 
 export type MakeCore = Awaited<ReturnType<typeof compileCore>>;
+export type AnyScript = Script | MemcachedScript;
 
 /** A run with more steps than this will never end. */
 const endless = 100_000;
@@ -20,10 +23,13 @@ const endless = 100_000;
 /** Rejects with the violation if an invariant is broken. Otherwise resolves to the kinds of events that happened. */
 export async function play(
   makeCore: MakeCore,
-  script: Script,
+  script: AnyScript,
   narrate?: (line: string) => void,
 ): Promise<ReadonlySet<string>> {
-  const run = new Run(makeCore, script, narrate);
+  const run =
+    'calls' in script
+      ? new MemcachedRun(makeCore, script, narrate)
+      : new Run(makeCore, script, narrate);
   const onRejection = (reason: unknown) =>
     run.fail(new Violation('no unhandled rejection', String(reason)));
   const onException = (error: unknown) =>

@@ -1,5 +1,6 @@
 /** Generates random scripts with fast-check: for each simulation, several mixes of actions and faults. */
 import fc from 'fast-check';
+import { ofMemcached } from './memcached/scenarios.js';
 import type { First } from './process.js';
 import type { Action, Lead, Script } from './script.js';
 import { type Memory, others } from './server.js';
@@ -320,5 +321,10 @@ function weighted<T>(
   return fc.oneof(...choices) as fc.Arbitrary<T>;
 }
 
-/** One lock on one server; several locks and leaders; one lock on a quorum of three servers. */
-export const scripts = { core: ofCore, several: ofSeveral, quorum: ofQuorum };
+/** One lock on one server; several locks and leaders; one lock on a quorum of three servers, or in Memcached. */
+export const scripts = {
+  core: ofCore,
+  several: ofSeveral,
+  quorum: ofQuorum,
+  memcached: ofMemcached,
+};

@@ -81,7 +81,7 @@ export const severalMutants: readonly Mutant[] = [
     name: 'a leader starts its next body before the last one has ended',
     file: 'api/lead.ts',
     text: 'const resigned = await runUnder(lease, () => serve(lease, body));',
-    replacement: `const over = new Promise<undefined>((end) => onAbort(lease.signal, () => end(undefined)));
+    replacement: `const over = new Promise<undefined>((end) => lease.signal.addEventListener("abort", () => end(undefined)));
       const resigned = await Promise.race([runUnder(lease, () => serve(lease, body)), over]);`,
   },
   {
@@ -122,14 +122,14 @@ export const severalMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader that sleeps between two attempts ignores an abort',
-    file: 'api/lead.ts',
-    text: 'const stopListening = signal && onAbort(signal, () => sleep.end());',
-    replacement: 'const stopListening = signal && (() => {});',
+    file: 'waiting/sleep.ts',
+    text: 'signal && onAbort(signal, () => sleep.end())',
+    replacement: 'signal && (() => {})',
   },
   {
     name: 'a leader that sleeps between two attempts leaves its abort listener',
-    file: 'api/lead.ts',
-    text: '  stopListening?.();\n',
+    file: 'waiting/sleep.ts',
+    text: '  for (const stopListening of listeners) stopListening?.();\n',
     replacement: '',
   },
 ];

@@ -1,11 +1,10 @@
 /** Generates scripts with fast-check, plays them, and shrinks the first one that fails. */
 import fc from 'fast-check';
-import { type MakeCore, play } from './run.js';
-import type { Script } from './script.js';
+import { type AnyScript, type MakeCore, play } from './run.js';
 
 export interface Simulation {
   /** The scripts to choose from. */
-  readonly scripts: fc.Arbitrary<Script>;
+  readonly scripts: fc.Arbitrary<AnyScript>;
   readonly runs: number;
   /** The seed and the path that a failure prints. They repeat it. */
   readonly seed?: number;
@@ -60,7 +59,7 @@ ${stopsAtFirst ? '' : await story(makeCore, counterexample[0])}`
 }
 
 /** Every event of a run, one a line, and the script itself. */
-export async function story(makeCore: MakeCore, script: Script): Promise<string> {
+export async function story(makeCore: MakeCore, script: AnyScript): Promise<string> {
   const lines: string[] = [];
   await play(makeCore, script, (line) => lines.push(line)).catch(() => {});
   return [...lines, '', JSON.stringify(script)].join('\n');

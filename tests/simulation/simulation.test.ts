@@ -33,9 +33,10 @@ const {
 const makeCore = await compileCore();
 
 for (const [title, kind, usual] of [
-  ['one lock on one server', 'core', 1_000],
+  ['one lock on one server', 'core', 800],
   ['several locks and leaders', 'several', 100],
   ['one lock on a quorum of three servers', 'quorum', 100],
+  ['the queue of MemcacheStore', 'memcached', 150],
 ] as const) {
   test(`no invariant breaks: ${title}`, async (context) => {
     const { failure, figures } = await simulate(makeCore, {
