@@ -68,6 +68,8 @@ export class PeriodRun implements Run {
     this.#lease = lease;
     this.#period = period;
     this.#done = done;
+    // Bodies may destructure `run`.
+    this.recordIn = this.recordIn.bind(this);
   }
 
   async recordIn(query: Query): Promise<void> {

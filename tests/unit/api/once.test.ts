@@ -174,7 +174,7 @@ test('without transactions in the store, `run` is refused before any request, or
     once(silent, 'hook', 'id', (_, run) => run.recordIn(asked)),
     expected,
   );
-  const hidden = (...given: [unknown, Run]) => given[1].recordIn(asked);
+  const hidden = (...[, { recordIn }]: [unknown, Run]) => recordIn(asked);
   await assert.rejects(once(store, 'hook', 'id', hidden), expected);
   assert.deepEqual(await run(), ran);
 });
