@@ -20,10 +20,7 @@ export const memcached: Backend = {
     const { MemcacheStore } = await import('../../stores/memcache/index.js');
     const { MemcacheClient } = await loadClient('memcache-client');
     if (!MemcacheClient) throw tooOld('memcache-client', '1');
-    const { host, port } = address;
-    const server = host.includes(':')
-      ? (new Address(host, port) as unknown as string)
-      : `${host}:${port}`;
+    const server = new Address(address.host, address.port) as unknown as string;
     const client = new MemcacheClient({ server: { server }, connectTimeout });
     const store = new MemcacheStore(client, { prefix, ttl, timeout });
     return ready({ store, close: () => client.shutdown() });
@@ -35,6 +32,8 @@ export const memcached: Backend = {
  * address, so `split` returns the right parts.
  */
 class Address extends String {
+  /** MemcacheStore reads this to see that there is only one server. */
+  readonly server = this.toString();
   readonly #parts: string[];
 
   constructor(host: string, port: number) {

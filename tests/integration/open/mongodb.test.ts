@@ -67,9 +67,9 @@ test('a replica set', { skip }, async (t) => {
 const withLogin: Runnable = {
   program: process.env.DLOCK_TEST_MONGODB_PROGRAM ?? 'mongod',
   arguments: (host, port, folder) =>
-    `--auth --bind_ip ${host} --port ${port} --dbpath ${folder} --nounixsocket`.split(' '),
+    `--auth --quiet --bind_ip ${host} --port ${port} --dbpath ${folder} --nounixsocket`.split(' '),
   isUp: async (port) =>
-    /requires authentication/.test(await attempt(`mongodb://127.0.0.1:${port}`)),
+    /not authorized|requires authentication/.test(await attempt(`mongodb://127.0.0.1:${port}`)),
 };
 
 test('a user needs no permission to create indexes', { skip }, async () => {
