@@ -129,12 +129,12 @@ export async function mysqlClientsFit(pool: mysql2.Pool, connection: mysql2.Conn
   new MysqlStore(await other.getConnection());
 }
 
-export function wrongPairingsDoNotCompile() {
-  // @ts-expect-error it sends only what its user imports
+export function bareClientsOfDynamoCompile() {
   new DynamoStore(new DynamoDBClient());
-  // @ts-expect-error the same
   new DynamoStore(DynamoDBDocumentClient.from(new DynamoDBClient()));
+}
 
+export function wrongPairingsDoNotCompile() {
   // @ts-expect-error it calls back
   new MysqlStore(mysql2Callback.createPool('mysql://localhost'));
   // @ts-expect-error it calls back
