@@ -159,6 +159,7 @@ describe('metrics', () => {
         ['dlock.refusals', '{refusal}'],
         ['dlock.losses', '{loss}'],
         ['dlock.store.errors', '{error}'],
+        ['dlock.runs', '{run}'],
       ]),
     );
     for (const { descriptor, dataPoints } of all) {

@@ -325,7 +325,7 @@ test('invalid arguments are rejected before any request', async () => {
   await refused(new Set(['a']), {}, TypeError, /array/);
   await refused(['a', ''], {}, TypeError, /not ""/);
   await refused(['a', 42], {}, TypeError, /42/);
-  await refused(['a', ['b']], {}, TypeError, /Array/);
+  await refused(['a', ['b']], {}, TypeError, /an array/);
   await refused(new Array(2), {}, TypeError, /undefined/);
   await refused(['a', '\0b'], {}, TypeError, /begin with NUL/);
   await refused(['a', 'b'], { retries: 3 }, TypeError, /"retries"/);

@@ -15,6 +15,9 @@ const warnings = rememberWarnings();
 const [minute, hour] = [60_000, 3_600_000];
 const period = '2027-01-01T05:00:00Z';
 const five = Date.parse(period);
+const elapsed = () => Math.round(clock.wall() - five);
+// Without jitter, the servers always take their turns in the same order.
+Math.random = () => 0;
 
 let memory: MemoryStore;
 let isDown: boolean;
@@ -58,12 +61,12 @@ function server(
 ) {
   const logged: Body = async (lease, run) => {
     if (runs.some(({ end }) => end === undefined)) overlaps += 1;
-    const entry: (typeof runs)[0] = { period: run.period, start: clock.wall() - five };
+    const entry: (typeof runs)[0] = { period: run.period, start: elapsed() };
     runs.push(entry);
     try {
       await body(lease, run);
     } finally {
-      entry.end = clock.wall() - five;
+      entry.end = elapsed();
     }
   };
   return schedule(store, 'import', pattern, logged, {
