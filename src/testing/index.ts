@@ -105,7 +105,7 @@ export function testStore(subject: StoreUnderTest): void {
         describe(heading, { concurrency }, () => {
           for (const { title, run, requires = [] } of selected) {
             const reason = skip[title] || requires.map((feature) => lacks[feature]).find(Boolean);
-            test(title, { skip: reason ?? false, timeout: 120_000 }, async (t) => {
+            test(title, { skip: reason ?? false, timeout: 240_000 }, async (t) => {
               const runOnce = () => runCase(run, contextOf(fixture, { step, fence, watch }, title));
               await repeatIfLate(runOnce, (error) =>
                 t.diagnostic(`Repeats the case after ${error}`),

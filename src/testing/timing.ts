@@ -77,17 +77,28 @@ export async function assertExpires(
   assert.equal(await other.release(lock, thief), true);
 }
 
-/** Runs a case, and repeats it up to five times while it throws a {@link LateError}. */
+/** The runs of cases that are in progress, for all stores in this process. */
+const running = new Set<Promise<void>>();
+
+/**
+ * Runs a case, and repeats it up to five times while it throws a {@link LateError}. A repetition waits until no other
+ * case runs, since their requests may have caused the delay.
+ */
 export async function repeatIfLate(
   run: () => Promise<void>,
   onRepeat: (error: LateError) => void,
 ): Promise<void> {
   for (let left = 5; ; left--) {
+    const attempt = run();
+    running.add(attempt);
     try {
-      return await run();
+      return await attempt;
     } catch (error) {
       if (left === 0 || !(error instanceof LateError)) throw error;
       onRepeat(error);
+    } finally {
+      running.delete(attempt);
     }
+    while (running.size > 0) await Promise.allSettled(running);
   }
 }

@@ -141,12 +141,17 @@ test('a case that fails ends its pending waits', async () => {
   await assert.rejects(async () => waiting, /The case is over/);
 });
 
-test('a late case is repeated five times, and then fails', async (t) => {
+test('a late case is repeated five times after the other cases, and then fails', async (t) => {
   const late = t.mock.fn(async () => new Validity(0).expect(true, false));
+  const other = repeatIfLate(
+    () => delay(10).then(() => assert.equal(late.mock.callCount(), 1)),
+    assert.fail,
+  );
   await assert.rejects(
     repeatIfLate(late, () => {}),
     LateError,
   );
+  await other;
   assert.equal(late.mock.callCount(), 6);
   assert.throws(() => new Validity(60_000).expect(true, false), { code: 'ERR_ASSERTION' });
 });
