@@ -182,6 +182,7 @@ test('a job that is due more often than the ttl returns to its pace after a take
   await memory.acquire('import', 'dead', 12_000);
   for (const _ of 'abc') server(working(100), { pattern: '*/5 * * * * *' });
   await until(3 * minute + 1);
+  assert.equal(times()[0], '05:00:40', 'the latest run that was due after the pause');
   assert.deepEqual(
     runs.slice(-3).map(({ start }) => start),
     [170_000, 175_000, 180_000],
