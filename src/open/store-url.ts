@@ -77,8 +77,3 @@ function unknownScheme(text: string): UsageError {
 function urlsOf(list: string): string[] {
   return list.split(/,\s*(?=[a-z][a-z+]*:\/\/|file:\/|memory:(?:,|$))/i);
 }
-
-/** The former names, until their last callers have changed. */
-const noSecrets = (_list: string): string[] => [];
-
-export { noSecrets as secretsOf, targetsOf as placesOf };

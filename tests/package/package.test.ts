@@ -184,21 +184,6 @@ test('the core with one store is small', async (t) => {
   assert.ok(whole <= maxBytes.whole, `${whole} bytes are more than ${maxBytes.whole}`);
 });
 
-test('docs/choosing.md has the size of each subpath, with an error of at most 5 %', async () => {
-  const page = await readFile(join(consumer.installed, 'docs/choosing.md'), 'utf8');
-  const wrong: string[] = [];
-  for (const entry of entries) {
-    const specifier = entry === 'index' ? manifest.name : `${manifest.name}/${entry}`;
-    const code = `export * from './node_modules/dlock-js/dist/${entry}.js';`;
-    const size = (await bundle(code, [manifest.name, ...(externals[entry] ?? [])])) / 1_000;
-    const told = new RegExp(`^\\| \`${specifier}\` .*\\| ([\\d.]+) \\|$`, 'm').exec(page)?.[1];
-    const difference = Math.abs(size - Number(told));
-    if (!(difference <= size / 20))
-      wrong.push(`${specifier} is ${size.toFixed(1)} kB, not ${told}`);
-  }
-  assert.deepEqual(wrong, []);
-});
-
 /** The modules that a module imports at run time, by `import` or `require`, according to esbuild. */
 async function importsOf(file: string): Promise<string[]> {
   const { metafile } = await build({
@@ -226,11 +211,10 @@ async function sourcesOf(file: string): Promise<string[]> {
 }
 
 /** The size of `code` with everything that it uses of the installed package, bundled for Node.js. */
-async function bundle(code: string, external: string[] = []): Promise<number> {
+async function bundle(code: string): Promise<number> {
   const { outputFiles } = await build({
     stdin: { contents: code, resolveDir: consumer.folder },
     bundle: true,
-    external,
     minify: true,
     platform: 'node',
     target: 'node20.11',

@@ -41,11 +41,14 @@ export const mongodb: Backend = {
     // The driver does not export its version. This class was added in version 6.
     if (!library.ClientEncryption) throw tooOld('mongodb', '6');
     const { collection = 'dlock_locks', ...parameters } = url.parameters;
+    const query = queryOf(parameters, url.others);
     const createClient = () => {
       try {
-        return new library.MongoClient(uriOf({ ...url, parameters }));
+        return new library.MongoClient(`${addressOf(url)}?${query}`);
       } catch (error) {
-        throw new UsageError(`the URL of MongoDB is invalid: ${reasonOf(error)}`);
+        // Newer drivers name a parameter only by its position.
+        const given = `the driver was given: ${[...query.keys()].join(', ')}`;
+        throw new UsageError(`the URL of MongoDB is invalid: ${reasonOf(error)} (${given})`);
       }
     };
     const locksOf = (client: MongoClient) => client.db(url.path || 'test').collection(collection);
@@ -83,13 +86,17 @@ function unlessHarmless(error: unknown): void {
   if (!harmless.includes(Object(error).codeName)) throw error;
 }
 
-/** The URL for the client. */
-function uriOf({ scheme, credentials, hosts, path, parameters, others }: StoreUrl): string {
+/** The URL for the client, without parameters. */
+function addressOf({ scheme, credentials, hosts, path }: StoreUrl): string {
   const { username, password } = credentials;
   const secret = password ? `:${encodeURIComponent(password)}` : '';
   const user = username ? `${encodeURIComponent(username)}${secret}@` : '';
   // The ports come from the DNS records of the name.
   const address = scheme === 'mongodb+srv' ? hosts[0]?.host : hostsAndPorts(hosts);
+  return `${scheme}://${user}${address}/${encodeURIComponent(path)}`;
+}
+
+function queryOf(parameters: StoreUrl['parameters'], others: StoreUrl['others']): URLSearchParams {
   const query = new URLSearchParams(parameters as Record<string, string>);
   for (const [name, value] of others) query.append(name, value);
   const has = (name: RegExp) => [...query.keys()].some((key) => name.test(key));
@@ -97,5 +104,5 @@ function uriOf({ scheme, credentials, hosts, path, parameters, others }: StoreUr
   if (has(/^tls.*File$/i) && !has(/^(tls|ssl)$/)) query.set('tls', 'true');
   if (!has(/^serverSelectionTimeoutMS$/i))
     query.set('serverSelectionTimeoutMS', `${connectTimeout}`);
-  return `${scheme}://${user}${address}/${encodeURIComponent(path)}?${query}`;
+  return query;
 }

@@ -1,5 +1,5 @@
 /** MySQL and MariaDB, through mysql2. */
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import type { PoolOptions, SslOptions } from 'mysql2/promise';
 import type { Backend } from '../backend.js';
 import { loadClient } from '../client.js';
@@ -50,8 +50,12 @@ export const mysql: Backend = {
       const store = new MysqlStore(pool, { table, ttl, timeout });
       const seconds = Math.ceil(store.timeout / 1_000);
       const limits = `SET innodb_lock_wait_timeout = ${seconds}, lock_wait_timeout = ${seconds}`;
-      // A proxy may refuse this. Abandoned statements then wait longer for a locked row.
-      pool.pool.on('connection', (connection) => connection.query(limits, () => {}));
+      pool.pool.on('connection', (connection) => {
+        // A proxy may refuse this. Abandoned statements then wait longer for a locked row.
+        connection.query(limits, () => {});
+        // Otherwise a closed pool keeps the process alive for as long as the server is silent.
+        (connection as { stream?: Socket }).stream?.unref();
+      });
       return {
         store,
         createTable: schema(table),

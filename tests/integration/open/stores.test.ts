@@ -1,6 +1,6 @@
 /** Opened stores on real servers: outages, capabilities, tables and closing. */
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { after, type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { acquire, locked, once, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
@@ -34,11 +34,16 @@ function distant({ client, server, cut }: Link): void {
   server.pipe(client);
 }
 
+async function throughProxy(t: TestContext, direct: string) {
+  const { port } = new URL(direct);
+  const proxy = await startProxy(Number(port), distant);
+  t.after(() => proxy[Symbol.asyncDispose]());
+  return { proxy, url: direct.replace(`:${port}`, `:${proxy.port}`) };
+}
+
 for (const [name, direct] of Object.entries(urls)) {
-  test(`${name}: opens during an outage, outlasts another, and has the capabilities of its class`, async () => {
-    const url = new URL(direct);
-    await using proxy = await startProxy(Number(url.port), distant);
-    url.port = `${proxy.port}`;
+  test(`${name}: opens during an outage, outlasts another, and has the capabilities of its class`, async (t) => {
+    const { proxy, url } = await throughProxy(t, direct);
     proxy.refuse();
     await using store = await openStore(url);
     await assert.rejects(store.release('job', 'nobody'));
@@ -70,16 +75,26 @@ for (const [name, direct] of Object.entries(urls)) {
   });
 }
 
-test('a process ends by itself after it has closed its stores', async () => {
-  const worker = compile(new URL('workers/closing.ts', import.meta.url));
-  const all = Object.values(urls);
-  const args = [worker, ...all, all.join()];
-  assert.equal((await execa(process.execPath, args, { timeout: 120_000 })).stderr, '');
-});
+for (const [state, change] of [
+  ['up', 'accept'],
+  ['down', 'refuse'],
+  ['silent', 'silence'],
+] as const) {
+  test(`a process ends after it has closed its stores, while the servers are ${state}`, async (t) => {
+    const routes = await Promise.all(Object.values(urls).map((url) => throughProxy(t, url)));
+    const all = routes.map(({ url }) => url);
+    const worker = compile(new URL('workers/closing.ts', import.meta.url));
+    const running = execa(process.execPath, [worker, ...all, all.join()]);
+    running.stdout.once('data', () => {
+      for (const { proxy } of routes) proxy[change]();
+      running.stdin.end();
+    });
+    assert.equal((await running).stderr, '');
+  });
+}
 
-test('close releases the lock that an aborted attempt was granted', async () => {
-  await using proxy = await startProxy(Number(new URL(urls.Redis).port), distant);
-  const store = await openStore(`redis://127.0.0.1:${proxy.port}`);
+test('close releases the lock that an aborted attempt was granted', async (t) => {
+  const store = await openStore((await throughProxy(t, urls.Redis)).url);
   await store.release('aborted', 'nobody');
   const stop = new AbortController();
   const send = store.acquire;

@@ -51,7 +51,7 @@ test('Redis', async () => {
   await assertEach(byAddress(server.url), [[`${authority}&${own}`, otherName]]);
   const worker = compile(new URL('workers/closing.ts', import.meta.url));
   const env = { NODE_EXTRA_CA_CERTS: certificate };
-  await execa(process.execPath, [worker, `${server.url}?${own}`], { env });
+  await execa(process.execPath, [worker, `${server.url}?${own}`], { env, stdin: 'ignore' });
 });
 
 test('a cluster of Redis', async () => {
