@@ -21,6 +21,7 @@ const returnLock = {
   projection: { now: '$$NOW', fence: 1, ends: 1, token: 1, holders: 1, queue: 1 },
 };
 
+const unauthorized = 13;
 const duplicateKey = 11000;
 
 interface Database {
@@ -92,7 +93,9 @@ export class Requests {
 
   /** Updates in a transaction of the application, which has its own write concern and time limit. */
   updateIn(session: object, filter: object, change: object): Promise<unknown> {
-    return this.#collection.updateOne(filter, change, { ...plainValues, session });
+    return this.#collection
+      .updateOne(filter, change, { ...plainValues, session })
+      .catch(throwWithoutTokens);
   }
 
   watch(pipeline: object[]): Stream {
@@ -116,7 +119,7 @@ export class Requests {
         signal.throwIfAborted();
         return send({ ...writing, maxTimeMS, signal });
       }),
-    );
+    ).catch(throwWithoutTokens);
   }
 
   /**
@@ -135,6 +138,13 @@ export class Requests {
     await this.#database?.client.connect();
     return send();
   }
+}
+
+/** If a permission is missing, the server quotes the whole command. Its tokens must not reach a log. */
+function throwWithoutTokens(error: unknown): never {
+  const { name, code, codeName, message } = Object(error);
+  if (code !== unauthorized) throw error;
+  throw Object.assign(new Error(message.replace(/, .*/s, ', ... }')), { name, code, codeName });
 }
 
 /** Whether an update has found its document. */

@@ -58,6 +58,24 @@ describe('dynamodb', { concurrency: 4 }, () => {
     const { Item } = await client.getItem({ TableName: schema().TableName, Key });
     const [[, { end }]] = JSON.parse(`${Item?.dlock?.S}`).holders;
     assert.equal(end, now + 1_500 + 60_000);
+    assert.equal(Number(Item?.expires?.N), Math.ceil(end / 1_000) + 86_400);
+  });
+
+  test('a repeated write is refused if another process has taken the lock meanwhile', async () => {
+    let writes = 0;
+    await using proxy = await startProxy(server.port, (link) => {
+      link.server.pipe(link.client);
+      link.client.on('data', (bytes) => {
+        if (!bytes.includes('PutItem') || writes++ > 0) return link.server.write(bytes);
+        link.client.pause();
+        return store.acquire('overtaken', thief, 60_000).then(link.cut);
+      });
+    });
+    assert.equal(
+      await tryAcquire(new DynamoStore(connect(proxy.port), patient), 'overtaken'),
+      null,
+    );
+    assert.equal(writes, 2);
   });
 
   test('asking for a period that is done does not prolong its mark', async () => {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
+import { inspect } from 'node:util';
 import { acquire, LeaseLostError, once, StoreError, tryAcquire } from 'dlock-js';
 import { indexes, type MongoCollection, MongoStore } from 'dlock-js/mongodb';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
@@ -18,13 +19,14 @@ import {
   withoutMongodb,
 } from '../../../support/servers/mongodb.js';
 import { ended, startWorker } from '../../../support/workers.js';
-import { startRouter, withoutMongos } from './router.js';
+import { startRouter, startWithAuth, withoutMongos } from './servers.js';
 
 if (withoutMongodb) test('MongoStore', { skip: withoutMongodb });
 else await testMongodb();
 
 async function testMongodb(): Promise<void> {
-  const server = await startMongodb();
+  // Both start before the first test: `after` runs as soon as no test is left, even during an `await`.
+  const [server, outside] = await Promise.all([startMongodb(), startMongodbAlone()]);
   const clients = [new MongoClient(server.url), new MongoClient(server.url)] as const;
   after(async () => {
     await Promise.all(clients.map((client) => client.close()));
@@ -43,7 +45,6 @@ async function testMongodb(): Promise<void> {
     create: () => ({ store, other }),
   });
 
-  const outside = await startMongodbAlone();
   const outsiders = [new MongoClient6(outside.url), new MongoClient(outside.url)] as const;
   after(async () => {
     await Promise.all(outsiders.map((client) => client.close()));
@@ -232,6 +233,14 @@ async function testMongodb(): Promise<void> {
         open(own).watch('import', () => {}),
         /behind mongos/,
       );
+    });
+
+    test('the error for a missing permission has no token', async () => {
+      await using strict = await startWithAuth();
+      await using own = through(strict);
+      const shown = `${await open(own).extend('import', thief, 1).catch(inspect)}`;
+      assert.match(shown, /not authorized on dlock .* update/);
+      assert.ok(!shown.includes(thief), shown);
     });
 
     test('errors tell if mongoose is not connected, or the client is too old', async () => {

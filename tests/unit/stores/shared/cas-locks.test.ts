@@ -83,6 +83,14 @@ test('a waiting process that never wins the swap for its place is refused, and d
   assert.deepEqual([newcomer.granted, newcomer.placeFor], [false, undefined]);
 });
 
+test('a reservation is no lease: it cannot be extended, and its release returns false', async () => {
+  const { locks, acquire } = storeOfOne();
+  await clock.passing(acquire(holder));
+  await clock.passing(locks.release('import', holder, waiter));
+  assert.equal(await clock.passing(locks.extend('import', waiter, ttl)), false);
+  assert.equal(await clock.passing(locks.release('import', waiter)), false);
+});
+
 test('a lease lasts its ttl from the call, plus the error of the clock, even if a read is in flight', async () => {
   const { locks, server, acquire } = storeOfOne(1_500);
   for (const call of [() => acquire(holder), () => locks.extend('import', holder, ttl)]) {

@@ -1,4 +1,4 @@
-/** Starts a mongos with its config server, and without shards. */
+/** Servers that only the tests of MongoStore need. */
 import { MongoClient } from 'mongodb';
 import { startProcess, works } from '../../../support/servers/processes.js';
 
@@ -7,6 +7,10 @@ const mongos = mongod.replace(/d$/, 's');
 
 export const withoutMongos = !(await works([mongos, '--version'])) && `there is no ${mongos}`;
 
+/** A server that refuses all writes, since it has no users. */
+export const startWithAuth = () => start(mongod, '--auth --dbpath .');
+
+/** A mongos with its config server, and without shards. */
 export async function startRouter() {
   const config = await start(mongod, '--configsvr --replSet config --oplogSize 50 --dbpath .');
   await ask(config.port, { replSetInitiate: {} });
@@ -16,8 +20,7 @@ export async function startRouter() {
 
 function start(program: string, args: string) {
   const listen = (host: string, port: number) => ['--bind_ip', host, '--port', `${port}`];
-  const isUp = async (port: number, pid?: number) =>
-    Number((await ask(port, { serverStatus: 1 }).catch(() => undefined))?.pid) === pid;
+  const isUp = (port: number) => ask(port, { ping: 1 }).then(Boolean, () => false);
   return startProcess({ program, arguments: listen, isUp }, ['--nounixsocket', ...args.split(' ')]);
 }
 
