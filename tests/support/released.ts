@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as today from 'dlock-js';
 import type { FileStore } from 'dlock-js/file';
+import type { MemcacheStore } from 'dlock-js/memcache';
 import type { RedisStore } from 'dlock-js/redis';
 import { build } from 'esbuild';
 import { execa } from 'execa';
@@ -11,7 +12,11 @@ import { temporaryDirectory } from './servers/directories.js';
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const commit = 'b9411dd';
 
-export type Version = typeof today & { FileStore: typeof FileStore; RedisStore: typeof RedisStore };
+export type Version = typeof today & {
+  FileStore: typeof FileStore;
+  MemcacheStore: typeof MemcacheStore;
+  RedisStore: typeof RedisStore;
+};
 
 /** Undefined if the git history does not contain it. */
 export async function loadReleased(): Promise<Version | undefined> {
@@ -27,6 +32,7 @@ export async function loadReleased(): Promise<Version | undefined> {
       contents: `
         export * from './src/index.ts';
         export { FileStore } from './src/stores/file/file.ts';
+        export { MemcacheStore } from './src/stores/memcache.ts';
         export { RedisStore } from './src/stores/redis/redis.ts';`,
       resolveDir: folder,
     },

@@ -84,9 +84,14 @@ type Start = (args: string[]) => Promise<OwnServer>;
 const ways = new Map<ServerKind, Promise<Start>>();
 
 async function start(kind: ServerKind, args: string[]): Promise<OwnServer> {
+  return (await provideServer(kind))(args);
+}
+
+/** Gets the image or the program of a server. If there is neither, it rejects and says how to install one. */
+export function provideServer(kind: ServerKind): Promise<Start> {
   const way = ways.get(kind) ?? findWay(kind);
   ways.set(kind, way);
-  return (await way)(args);
+  return way;
 }
 
 async function findWay(kind: ServerKind): Promise<Start> {

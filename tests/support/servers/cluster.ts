@@ -14,7 +14,7 @@ export interface RedisCluster extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-/** Needs redis-server on PATH, or installs it as root. Nodes in containers would not find each other. */
+/** Needs redis-server on PATH, or unpacks it. Nodes in containers would not find each other. */
 export async function startCluster(): Promise<RedisCluster> {
   await provide(redis);
   const nodes = await Promise.all([1, 2, 3, 4, 5, 6].map(startNode));

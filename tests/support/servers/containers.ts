@@ -59,7 +59,10 @@ async function listens(engine: string): Promise<boolean> {
 
 async function startContainer(docker: ContainerRuntimeClient, kind: ServerKind, args: string[]) {
   return onFreePort(async (port): Promise<OwnServer> => {
-    const container = await create(docker, kind, port, args);
+    const name = `dlock-tests-${randomUUID()}`;
+    const definition = (await define(kind, port, args)).withName(name);
+    // A started container of testcontainers cannot be paused or killed, so these go to Docker directly.
+    const container = docker.container.getById(name);
     const runs = async () => (await container.inspect()).State.Running;
     let removal: Promise<void> | undefined;
     const stop = () => {
@@ -67,19 +70,17 @@ async function startContainer(docker: ContainerRuntimeClient, kind: ServerKind, 
       return removal;
     };
     const kill = async () => void ((await runs()) && (await container.kill()));
-    const start = async () => {
-      await container.start();
-      if (await comesUp(() => kind.isUp(port), runs)) return;
-      await kill();
-      const output = await container.logs({ stdout: true, stderr: true });
-      throw new Error(`${kind.image} ${args.join(' ')} does not come up: ${output}`);
+    const untilUp = async (starting: Promise<unknown>) => {
+      try {
+        await starting;
+        if (!(await comesUp(() => kind.isUp(port), runs))) throw new Error('no answer');
+      } catch (error) {
+        const output = await container.logs({ stdout: true, stderr: true });
+        await stop();
+        throw new Error(`${kind.image} ${args.join(' ')} does not come up: ${error}\n${output}`);
+      }
     };
-    try {
-      await start();
-    } catch (error) {
-      await stop();
-      throw error;
-    }
+    await untilUp(definition.start());
     return {
       port,
       freeze: async () => void (await container.pause()),
@@ -87,7 +88,7 @@ async function startContainer(docker: ContainerRuntimeClient, kind: ServerKind, 
       kill,
       restart: async () => {
         await kill();
-        await start();
+        await untilUp(container.start());
       },
       stop,
       [Symbol.asyncDispose]: stop,
@@ -95,21 +96,25 @@ async function startContainer(docker: ContainerRuntimeClient, kind: ServerKind, 
   });
 }
 
-/** Publishes the port on the loopback address only. By default, Docker would publish it on all interfaces. */
-function create(docker: ContainerRuntimeClient, kind: ServerKind, port: number, args: string[]) {
-  const inside = `${kind.containerPort}/tcp`;
-  const { program, imageEnvironment } = kind;
-  const startsProgram = imageEnvironment !== undefined;
-  const options = [...kind.arguments('0.0.0.0', kind.containerPort), ...args];
-  return docker.container.create({
-    Image: kind.image,
-    Cmd: startsProgram ? options : [program, ...options],
-    Env: Object.entries(imageEnvironment ?? {}).map((entry) => entry.join('=')),
-    Tty: true, // otherwise Docker sends stdout and stderr in a format of its own
-    Labels: reaperLabel(),
-    ExposedPorts: { [inside]: {} },
-    HostConfig: { PortBindings: { [inside]: [{ HostIp: '127.0.0.1', HostPort: `${port}` }] } },
-  });
+async function define(kind: ServerKind, port: number, args: string[]) {
+  const { GenericContainer, Wait } = await import('testcontainers');
+  const { image, program, imageEnvironment, containerPort } = kind;
+  class LoopbackContainer extends GenericContainer {
+    protected override async beforeContainerCreated(): Promise<void> {
+      // By default, Docker publishes on all interfaces, and on another port after a restart.
+      const binding = { HostIp: '127.0.0.1', HostPort: `${port}` };
+      this.hostConfig.PortBindings = { [`${containerPort}/tcp`]: [binding] };
+      this.createOpts.Tty = true; // otherwise the logs come in a binary format
+    }
+  }
+  const options = [...kind.arguments('0.0.0.0', containerPort), ...args];
+  return new LoopbackContainer(image)
+    .withCommand(imageEnvironment ? options : [program, ...options])
+    .withEnvironment(imageEnvironment ?? {})
+    .withExposedPorts(containerPort)
+    .withWaitStrategy(Wait.forAll([])) // the caller waits, as it does after a restart
+    .withAutoCleanup(false)
+    .withLabels(reaperLabel());
 }
 
 let session: string | undefined;

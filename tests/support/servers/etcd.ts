@@ -19,7 +19,7 @@ export interface EtcdCluster extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-/** Needs etcd on PATH, or installs it as root. Nodes in containers would not find each other. */
+/** Needs etcd on PATH, or unpacks it. Nodes in containers would not find each other. */
 export async function startEtcdCluster(): Promise<EtcdCluster> {
   await provide(etcd);
   const names = ['one', 'two', 'three'];
@@ -35,7 +35,9 @@ export async function startEtcdCluster(): Promise<EtcdCluster> {
         '--initial-advertise-peer-urls',
         peer,
       ];
-      return startProcess(etcd, [...own, '--initial-cluster', peers]);
+      // Fewer elections on a busy machine. A longer timeout would raise the shortest ttl of etcd.
+      const timing = '--heartbeat-interval 250 --election-timeout 1250 --pre-vote'.split(' ');
+      return startProcess(etcd, [...own, ...timing, '--initial-cluster', peers]);
     });
     const started = await Promise.allSettled(starting);
     const nodes = started.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
@@ -91,7 +93,7 @@ interface EtcdStatus {
   readonly leader?: string;
 }
 
-/** An etcd that accepts only TLS. Needs etcd and openssl on PATH, or installs them as root. */
+/** An etcd that accepts only TLS. Needs etcd and openssl on PATH, or unpacks them. */
 export async function startTlsEtcd(): Promise<OwnServer & { url: string; certificate: string }> {
   await provide(etcd);
   const identity = await selfSigned();

@@ -1,7 +1,10 @@
 /** The kinds of servers for the tests: how to name, start and check each of them. */
-import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { existsSync, realpathSync } from 'node:fs';
+import { cp, readFile, rm } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import { execa } from 'execa';
+import { initialData } from './cache.js';
+import { locate } from './install.js';
 import { ask } from './ports.js';
 
 export interface ServerKind {
@@ -40,7 +43,7 @@ export const redis: ServerKind = {
   image: process.env.DLOCK_TEST_REDIS_IMAGE ?? 'redis:7',
   containerPort: 6379,
   program: process.env.DLOCK_TEST_REDIS_PROGRAM ?? 'redis-server',
-  debianPackage: 'redis-server',
+  debianPackage: 'redis-server redis-tools',
   // In protected mode, the server would refuse connections from outside its container.
   arguments: (host, port) =>
     `--bind ${host} --port ${port} --protected-mode no --appendonly no --save`
@@ -65,6 +68,35 @@ export const memcached: ServerKind = {
 /** The server of MySQL, which Debian does not have. Without it, the tests use MariaDB. */
 const mysqld = process.env.DLOCK_TEST_MYSQL_PROGRAM;
 
+const mysqlPath = (): string => locate(mariadb.program) ?? mariadb.program;
+
+function mysqlFiles(folder: string): string[] {
+  return [
+    '--no-defaults',
+    `--basedir=${resolve(realpathSync(mysqlPath()), '../..')}`,
+    `--datadir=${folder}`,
+    // Servers that share this directory delete each other's temporary tables.
+    `--tmpdir=${folder}`,
+    // By default, each server writes a log of 100 MB.
+    mysqld ? '--loose-innodb-redo-log-capacity=16M' : '--innodb-log-file-size=16M',
+    ...(process.getuid?.() === 0 ? ['--user=root'] : []),
+  ];
+}
+
+async function createMysqlData(folder: string): Promise<void> {
+  const [program, ...options] = mysqld
+    ? [mysqld, '--initialize-insecure']
+    : [
+        'mariadb-install-db',
+        '--auth-root-authentication-method=normal',
+        '--skip-test-db',
+        '--force',
+      ];
+  await execa(program, [...mysqlFiles(folder), ...options], { stdin: 'ignore' });
+  // This file holds the server's UUID, which must differ between the copies.
+  await rm(join(folder, 'auto.cnf'), { force: true });
+}
+
 export const mariadb: ServerKind = {
   name: 'MariaDB or MySQL',
   variable: 'DLOCK_TEST_MYSQL_URL',
@@ -75,23 +107,10 @@ export const mariadb: ServerKind = {
   program: mysqld ?? 'mariadbd',
   debianPackage: 'mariadb-server',
   async prepare(folder) {
-    const [program, ...options] = mysqld
-      ? [mysqld, '--initialize-insecure']
-      : ['mariadb-install-db', '--auth-root-authentication-method=normal', '--skip-test-db'];
-    const install = ['--no-defaults', `--datadir=${folder}`, '--user=root', ...options];
-    // Two installations at the same time would take each other's temporary tables from a shared directory.
-    await execa(program, install, { stdin: 'ignore', env: { TMPDIR: folder } });
+    await cp(await initialData(mysqlPath(), createMysqlData), folder, { recursive: true });
   },
   arguments: (host, port, folder) => [
-    ...(folder
-      ? [
-          '--no-defaults',
-          `--datadir=${folder}`,
-          `--socket=${folder}/socket`,
-          `--tmpdir=${folder}`,
-          '--user=root',
-        ]
-      : ['--skip-name-resolve']),
+    ...(folder ? [...mysqlFiles(folder), `--socket=${folder}/socket`] : ['--skip-name-resolve']),
     `--bind-address=${host}`,
     `--port=${port}`,
     ...'--performance-schema=OFF --innodb-buffer-pool-size=16M'.split(' '),

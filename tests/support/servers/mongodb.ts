@@ -5,15 +5,18 @@
 import { existsSync } from 'node:fs';
 import { MongoClient } from 'mongodb';
 import type { OwnServer } from '../servers.js';
-import { type Runnable, startProcess, works } from './processes.js';
+import { locate, skipUnlessRequired } from './install.js';
+import { type Runnable, startProcess } from './processes.js';
 
 const program = process.env.DLOCK_TEST_MONGODB_PROGRAM ?? 'mongod';
 
 /** The reason for skipping tests; false if there is MongoDB. */
 export const withoutMongodb: string | false =
-  !(await works([program, '--version'])) &&
-  'there is no mongod on PATH or in DLOCK_TEST_MONGODB_PROGRAM; get one by ' +
-    'micromamba create --prefix mongodb --channel conda-forge mongodb, which makes mongodb/bin/mongod';
+  !locate(program) &&
+  skipUnlessRequired(
+    'there is no mongod on PATH or in DLOCK_TEST_MONGODB_PROGRAM; get one by ' +
+      'micromamba create --prefix mongodb --channel conda-forge mongodb, which makes mongodb/bin/mongod',
+  );
 
 export interface ReplicaSet extends AsyncDisposable {
   readonly url: string;
@@ -28,9 +31,11 @@ const alone: Runnable = {
   folderIn: existsSync('/dev/shm') ? '/dev/shm' : undefined,
   arguments: (host, port, folder = '') =>
     `--bind_ip ${host} --port ${port} --dbpath ${folder} --unixSocketPrefix ${folder}
-     --wiredTigerCacheSizeGB 0.25 --quiet`.split(/\s+/),
+     --wiredTigerCacheSizeGB 0.25 --quiet --setParameter diagnosticDataCollectionEnabled=false`.split(
+      /\s+/,
+    ),
   async isUp(port, processId) {
-    const status = await ask(port, { serverStatus: 1 }).catch(() => undefined); // not yet
+    const status = await ask(port, { serverStatus: 1 }, 1_000).catch(() => undefined); // not yet
     return status !== undefined && Number(status.pid) === processId;
   },
 };
@@ -71,8 +76,12 @@ export async function startMongodb(count = 1): Promise<ReplicaSet> {
 }
 
 /** Sends a command to this very server, whatever its role in the replica set. */
-async function ask(port: number, command: object): Promise<Record<string, unknown>> {
-  const options = { directConnection: true, serverSelectionTimeoutMS: 1_000 };
+async function ask(
+  port: number,
+  command: object,
+  timeout = 30_000,
+): Promise<Record<string, unknown>> {
+  const options = { directConnection: true, serverSelectionTimeoutMS: timeout };
   const client = new MongoClient(`mongodb://127.0.0.1:${port}`, options);
   try {
     return await client.db('admin').command(command);

@@ -5,7 +5,7 @@ import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** How long a server may need to start, in milliseconds. The image of MySQL first creates its data. */
-const patience = 90_000;
+const startTimeout = 90_000;
 
 /** The error of a server, or of Docker, whose port is taken. */
 const taken = /already (in use|allocated)/i;
@@ -46,7 +46,7 @@ export async function comesUp(
   isUp: () => Promise<boolean>,
   runs: () => Promise<boolean>,
 ): Promise<boolean> {
-  const end = performance.now() + patience;
+  const end = performance.now() + startTimeout;
   while (performance.now() < end) {
     if (await isUp()) return true;
     if (!(await runs())) return false;

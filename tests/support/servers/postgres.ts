@@ -3,28 +3,29 @@
  * use Docker.
  */
 import { randomUUID } from 'node:crypto';
-import { readdir } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { Pool } from 'pg';
 import type { OwnServer } from '../servers.js';
-import { install } from './install.js';
+import { initialData } from './cache.js';
+import { locate, provide } from './install.js';
 import { onFreePort } from './ports.js';
-import { asUser, hasStopped, works } from './processes.js';
+import { asUser, existingUser, hasStopped } from './processes.js';
 
 const variable = 'DLOCK_TEST_POSTGRES_URL';
-const program = { program: 'postgres', debianPackage: 'postgresql' };
+const program = { program: 'initdb', debianPackage: 'postgresql' };
 
 /**
  * Runs one server. The script reads orders, and answers each with the process ids of the server. When its input ends,
- * the test process has ended in some way, and the script removes the server and its data. $1: port; the other arguments
- * are for the server.
+ * the test process has ended in some way, and the script removes the server and its data. $1: port; $2: the initial
+ * data; the other arguments are for the server.
  */
 const script = `
 port=$1
-shift
+initial=$2
+shift 2
 data=
 server=
 family() {
@@ -58,7 +59,7 @@ end() {
 trap end EXIT
 trap "trap '' HUP INT TERM; exit" HUP INT TERM
 data=$(mktemp -d -t dlock-postgres.XXXXXX)
-initdb --pgdata "$data" --username postgres --auth trust --no-locale --encoding UTF8 --no-sync >&2
+cp -R "$initial"/* "$data"
 while read -r order; do
   case $order in
     start)
@@ -103,28 +104,32 @@ export async function openSchema(): Promise<AsyncDisposable & { url: string; poo
  * @param args further arguments of `postgres`, such as `-c max_connections=300`.
  */
 export async function startPostgres(args: string[] = []): Promise<OwnServer & { url: string }> {
+  const initial = await providePostgres();
+  return onFreePort((port) => launch(port, [initial, ...args]));
+}
+
+/** Gets the programs, and resolves to the initial data of a server. Otherwise it says how to install them. */
+export async function providePostgres(): Promise<string> {
   try {
-    await putOnPath();
+    await provide(program);
+    await provide({ program: 'ps', debianPackage: 'procps' });
+    return await initialData(locate('initdb') as string, createData);
   } catch (error) {
     throw new Error(`There is no PostgreSQL for the tests. Do one of these:
 - set ${variable} to one that runs, such as postgres://postgres@127.0.0.1:5432/postgres (enough for the tests that only use it);
 - install it: apt-get update && apt-get install -y ${program.debianPackage}
 What was tried: ${(error as Error).message}.`);
   }
-  return onFreePort((port) => launch(port, args));
 }
 
-/** Debian installs each version in a directory of its own, which is not on PATH. */
-async function putOnPath(): Promise<void> {
-  const runs = async () => {
-    const versions = await readdir('/usr/lib/postgresql').catch(() => []);
-    const directories = versions.map((version) => `/usr/lib/postgresql/${version}/bin`);
-    process.env.PATH = [process.env.PATH, ...directories].join(':');
-    return works(['initdb', '--version']);
-  };
-  if (await runs()) return;
-  await install(program);
-  if (!(await runs())) throw new Error('Debian installed it, but not where it was looked for');
+async function createData(folder: string): Promise<void> {
+  const user = asUser('postgres');
+  if (user.length > 0) await execa('chown', [existingUser('postgres'), folder]);
+  const options = '--username postgres --auth trust --no-locale --encoding UTF8 --no-sync';
+  const [file, ...args] = [...user, 'initdb', '--pgdata', folder, ...options.split(' ')];
+  await execa(file as string, args, { cwd: '/', stdin: 'ignore' });
+  // The user may be another one in a later run.
+  await execa('chmod', ['-R', 'a+rX', folder]);
 }
 
 /** @throws an Error with the output of the server if it does not start. */

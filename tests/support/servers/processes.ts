@@ -1,6 +1,6 @@
 /** Starts servers as processes of this machine. */
 import { once } from 'node:events';
-import { chmodSync } from 'node:fs';
+import { chmodSync, readFileSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -79,12 +79,14 @@ async function launch(kind: Runnable, port: number, command: string[], folder: s
 
 /**
  * Whether a process has stopped. A signal reaches its threads one after another; on Linux, their states show when all
- * have stopped. A thread that has ended (Z) counts as stopped.
+ * have stopped. A thread that has ended (Z, or no file) counts as stopped.
  */
 export async function hasStopped(pid: number): Promise<boolean> {
   const threads = await readdir(`/proc/${pid}/task`).catch(() => []);
   const states = threads.map((id) => readFile(`/proc/${pid}/task/${id}/stat`, 'utf8'));
-  return (await Promise.all(states)).every((state) => /\) [TZ] /.test(state));
+  return (await Promise.allSettled(states)).every(
+    (state) => state.status === 'rejected' || /\) [TZ] /.test(state.value),
+  );
 }
 
 /** The process ends with this one, even after a signal or while it is frozen, since SIGKILL always works. */
@@ -103,8 +105,13 @@ function spawn([program = '', ...args]: string[], cwd: string) {
 /** A prefix for a command that root should run as another user, without the TMPDIR of root. */
 export function asUser(user: string): string[] {
   if (process.getuid?.() !== 0) return [];
-  const setpriv = ['setpriv', '--reuid', user, '--regid', user, '--init-groups'];
+  const setpriv = ['setpriv', '--reuid', existingUser(user), '--regid', '65534', '--init-groups'];
   return ['env', '--unset=TMPDIR', ...setpriv];
+}
+
+/** An unpacked package has not created its user. */
+export function existingUser(user: string): string {
+  return readFileSync('/etc/passwd', 'utf8').includes(`\n${user}:`) ? user : 'nobody';
 }
 
 let tied: Promise<string[]> | undefined;

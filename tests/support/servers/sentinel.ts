@@ -22,12 +22,12 @@ export interface SentinelGroup extends AsyncDisposable {
 const name = 'main';
 
 /**
- * Needs redis-server on PATH, or installs it as root. Servers in containers would not find each other.
+ * Needs redis-server on PATH, or unpacks it. Servers in containers would not find each other.
  *
- * @param patience for how long a master may be unreachable before a replica takes over, in milliseconds. On a busy
+ * @param downAfter for how long a master may be unreachable before a replica takes over, in milliseconds. On a busy
  * machine, a short time would replace it for no reason.
  */
-export async function startSentinelGroup(patience = 60_000): Promise<SentinelGroup> {
+export async function startSentinelGroup(downAfter = 60_000): Promise<SentinelGroup> {
   await provide(redis);
   const running: OwnServer[] = [];
   const started = async (server: Promise<OwnServer>) => {
@@ -45,7 +45,7 @@ export async function startSentinelGroup(patience = 60_000): Promise<SentinelGro
       await started(startProcess(redis, follow)),
       await started(startProcess(redis, follow)),
     ];
-    const watch = configuration(first.port, patience);
+    const watch = configuration(first.port, downAfter);
     const sentinels = [
       await started(startSentinel(watch)),
       await started(startSentinel(watch)),
@@ -92,10 +92,10 @@ function startSentinel(watch: string): Promise<OwnServer> {
   return startProcess(sentinel, []);
 }
 
-function configuration(port: number, patience: number): string {
+function configuration(port: number, downAfter: number): string {
   return `
 sentinel monitor ${name} 127.0.0.1 ${port} 2
-sentinel down-after-milliseconds ${name} ${patience}
+sentinel down-after-milliseconds ${name} ${downAfter}
 sentinel failover-timeout ${name} 5000
 `;
 }

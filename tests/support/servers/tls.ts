@@ -18,7 +18,7 @@ export interface TlsRedis extends AsyncDisposable {
 }
 
 /**
- * Needs redis-server (with TLS, like Debian's) and openssl, or installs them as root.
+ * Needs redis-server (with TLS, like Debian's) and openssl, or unpacks them.
  *
  * @param clients whether a client needs a certificate. The one of the server will do.
  */
