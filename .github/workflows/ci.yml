@@ -1,6 +1,5 @@
-# What is tested where: the sources, with every client that the stores support, on the versions of
-# Node.js below; the packed package, in each job, on Node.js 20.11, 22, 24 and 26, on Bun and on Deno,
-# all of which npm brings.
+# Tests the sources on the versions of Node.js below. Each of those jobs also tests the packed package on
+# Node.js 20.11, 22, 24 and 26, Bun and Deno.
 name: CI
 
 on:
@@ -13,17 +12,20 @@ on:
 permissions:
   contents: read
 
+env:
+  DLOCK_TEST_REQUIRE_SERVERS: 1
+
 jobs:
   test:
     name: Node ${{ matrix.node }}, ${{ matrix.redis }}
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 50
     strategy:
       fail-fast: false
       matrix:
         node: [20, 22, 24, 26]
         redis: ["redis:7"]
-        # Valkey in its place: clusters, Sentinel and TLS are Redis all the same.
+        # Clusters, Sentinel and TLS still use Redis in this job.
         include:
           - { node: 24, redis: "valkey/valkey:8" }
     env:
@@ -42,11 +44,12 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
           cache: npm
-      - run: npm ci
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server etcd-server pgbouncer
+      - run: npm ci --ignore-scripts
+      - uses: ./.github/actions/servers
       - run: docker pull --quiet "$DLOCK_TEST_REDIS_IMAGE"
       - run: docker pull --quiet "$DLOCK_TEST_MEMCACHED_IMAGE"
       - run: docker pull --quiet "$DLOCK_TEST_MYSQL_IMAGE"
+      - run: npm test
       - run: .ci/checks
 
   mysql:
@@ -66,10 +69,9 @@ jobs:
         with:
           node-version: 24
           cache: npm
-      - run: npm ci
+      - run: npm ci --ignore-scripts
       - run: docker pull --quiet "$DLOCK_TEST_MYSQL_IMAGE"
-      - run: npm run room tests
-      - run: npm run test:files tests/integration/mysql*.test.ts
+      - run: npm run test:integration stores/mysql
 
   coverage:
     runs-on: ubuntu-latest
@@ -80,5 +82,5 @@ jobs:
         with:
           node-version: 24
           cache: npm
-      - run: npm ci
-      - run: npm run coverage
+      - run: npm ci --ignore-scripts
+      - run: npm run test:unit -- --experimental-test-coverage '--test-coverage-include=src/**'

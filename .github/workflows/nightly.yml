@@ -1,4 +1,4 @@
-# What takes too long for every push: workers under kills, stops and cuts on real servers, many runs of
+# Runs that take too long for every push: workers under kills, stops and cuts on real servers, many runs of
 # the simulation, and the mutants that it must catch.
 name: Nightly
 
@@ -10,6 +10,9 @@ on:
 permissions:
   contents: read
 
+env:
+  DLOCK_TEST_REQUIRE_SERVERS: 1
+
 jobs:
   nightly:
     name: ${{ matrix.what }}
@@ -20,26 +23,25 @@ jobs:
       matrix:
         include:
           - what: chaos
-            run: npm run chaos
+            run: npm run stress -- chaos
           - what: chaos, with mixed limits
-            run: npm run chaos -- --together
+            run: npm run stress -- chaos --together
           - what: crashes
-            run: npm run crashes
+            run: npm run stress -- crashes
           - what: soak
-            run: npm run soak
+            run: npm run stress -- soak
           - what: simulation
-            run: npm run simulate ${{ github.run_number }}
+            run: npm run stress -- simulation ${{ github.run_number }}
           - what: mutants
-            run: npm run mutants
+            run: npm run stress -- mutants
           - what: all cases
-            run: DLOCK_ALL_CASES=1 npm run test:files tests/integration/{etcd-cluster,file-steps,mysql-record,postgres-record}.test.ts
+            run: DLOCK_ALL_CASES=1 npm run test:integration etcd/cluster file/steps mysql/record postgres/record
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
           node-version: 24
           cache: npm
-      - run: npm ci
-      - run: npm run room tests
-      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends redis-server memcached mariadb-server etcd-server
+      - run: npm ci --ignore-scripts
+      - uses: ./.github/actions/servers
       - run: ${{ matrix.run }}

@@ -30,7 +30,7 @@ jobs:
           registry-url: https://registry.npmjs.org
           cache: npm
       - run: .ci/releasable "$GITHUB_REF_NAME"
-      # Which builds.
+      # This also builds the package.
       - run: npm ci
       # A prerelease must not become what `npm install dlock-js` installs.
       - run: npm publish --ignore-scripts --access public --tag "${{ contains(github.ref_name, '-') && 'next' || 'latest' }}"

@@ -13,11 +13,11 @@ const root = fileURLToPath(new URL('../../', import.meta.url));
 function readMap(): string[] {
   const text = readFileSync(join(root, 'CONTRIBUTING.md'), 'utf8');
   const [, map = ''] = /^```\n(src\/\n.*?)^```$/ms.exec(text) ?? [];
-  const rooms: string[] = [];
+  const folders: string[] = [];
   return [...map.matchAll(/^( *)(\S+)/gm)].map(([, indent = '', name = '']) => {
-    rooms.length = indent.length / 2;
-    rooms.push(name);
-    return rooms.join('');
+    folders.length = indent.length / 2;
+    folders.push(name);
+    return folders.join('');
   });
 }
 

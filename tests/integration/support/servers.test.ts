@@ -11,14 +11,10 @@ import { temporaryDirectory } from '../../support/servers/directories.js';
 import * as kinds from '../../support/servers/kinds.js';
 import { ask } from '../../support/servers/ports.js';
 import { startProcess } from '../../support/servers/processes.js';
-import { sharedMemcached, sharedRedis, startMemcached, startRedis } from '../../support/servers.js';
-import { built } from '../../support/workers.js';
+import { sharedRedis, startMemcached, startRedis } from '../../support/servers.js';
 
 const redis = {
-  kind: kinds.redis,
   name: 'Redis',
-  variable: 'DLOCK_TEST_REDIS_URL',
-  shared: sharedRedis,
   start: startRedis,
   arguments: ['--maxmemory', '12345678'],
   settings: { question: 'CONFIG GET maxmemory', answer: /12345678/ },
@@ -27,10 +23,7 @@ const redis = {
 };
 
 const memcached = {
-  kind: kinds.memcached,
   name: 'Memcached',
-  variable: 'DLOCK_TEST_MEMCACHED',
-  shared: sharedMemcached,
   start: startMemcached,
   arguments: ['-M', '-m', '7'],
   settings: { question: 'stats settings', answer: /maxbytes 7340032/ },
@@ -83,76 +76,98 @@ for (const kind of [redis, memcached]) {
       await server.stop();
       assert.equal(await accepts(server.port), false);
     });
+  });
+}
 
-    it('tells why it does not come up', async () => {
-      await assert.rejects(start(['--no-such-option', '1']), /does not come up: .*no-such-option/s);
-    });
+// The code under the following tests is the same for all kinds of servers.
+describe('a server', () => {
+  it('tells why it does not come up', async () => {
+    await assert.rejects(
+      startRedis(['--no-such-option', '1']),
+      /does not come up: .*no-such-option/s,
+    );
+  });
 
-    it('does not keep the process of the tests alive, and ends with it', async () => {
-      const child = run(`console.log((await servers.${start.name}()).port)`);
-      const { stdout, exitCode } = await child;
-      assert.equal(exitCode, 0);
-      await isGone(Number(stdout));
-    });
+  it('does not keep the process of the tests alive, and ends with it', async () => {
+    const child = run(`console.log((await servers.startRedis()).port)`);
+    const { stdout, exitCode } = await child;
+    assert.equal(exitCode, 0);
+    await isGone(Number(stdout));
+  });
 
-    for (const signal of ['SIGTERM', 'SIGINT', 'SIGKILL'] as const) {
-      const skip = signal === 'SIGKILL' && process.platform !== 'linux' && 'only Linux can do that';
+  for (const signal of ['SIGTERM', 'SIGINT', 'SIGKILL'] as const) {
+    const skip = signal === 'SIGKILL' && process.platform !== 'linux' && 'only Linux can do that';
 
-      it(`ends, even frozen, with a process of tests that ${signal} ends`, { skip }, async () => {
-        const child = run(`
-          const server = await servers.${start.name}();
+    it(`ends, even frozen, with a process of tests that ${signal} ends`, { skip }, async () => {
+      const child = run(`
+          const server = await servers.startRedis();
           await server.freeze();
           console.log(server.port);
           setInterval(() => {}, 1_000);`);
-        const [port] = await once(child.stdout, 'data');
-        child.kill(signal);
-        assert.equal((await child).signal, signal);
-        await isGone(Number(port));
-      });
-    }
+      const [port] = await once(child.stdout, 'data');
+      child.kill(signal);
+      assert.equal((await child).signal, signal);
+      await isGone(Number(port));
+    });
+  }
+});
+
+describe('the server that all tests share', () => {
+  it('is started once', async () => {
+    const address = await sharedRedis();
+    assert.equal(await sharedRedis(), address);
+    const port = Number(address.split(':').at(-1));
+    assert.match(await answer(port, redis.write.question), redis.write.answer);
   });
 
-  describe(`${name} that all tests share`, () => {
-    it('is one for all', async () => {
-      const address = await kind.shared();
-      assert.equal(await kind.shared(), address);
-      const port = Number(address.split(':').at(-1));
-      assert.match(await answer(port, write.question), write.answer);
-    });
+  it('is the one that the environment names', async () => {
+    const environment = { DLOCK_TEST_SERVERS: '', DLOCK_TEST_REDIS_URL: 'there' };
+    const { stdout } = await run(`console.log(await servers.sharedRedis())`, environment);
+    assert.equal(stdout, 'there');
+  });
+});
 
-    it('is the one that the environment names', async () => {
-      const environment = { DLOCK_TEST_SERVERS: '', [kind.variable]: 'there' };
-      const { stdout } = await run(`console.log(await servers.${kind.shared.name}())`, environment);
-      assert.equal(stdout, 'there');
+describe('a missing server', () => {
+  const nowhere = { PATH: '', DOCKER_HOST: 'unix:///nowhere/docker.sock' };
+
+  it('is an error that names the three ways to get one', async () => {
+    const { stderr, exitCode } = await run(`await servers.startRedis()`, {
+      ...nowhere,
+      DLOCK_TEST_SERVERS: '',
     });
+    assert.equal(exitCode, 1);
+    assert.match(stderr, /There is no Redis for the tests/);
+    assert.match(stderr, /set DLOCK_TEST_REDIS_URL to/);
+    assert.match(stderr, /let Docker run/);
+    assert.match(stderr, /apt-get install -y redis-server/);
+    assert.match(stderr, /tried: no Docker engine listens at unix:\/\/\/nowhere\/docker.sock; /);
   });
 
-  describe(`${name} if there is none`, () => {
-    const nowhere = { PATH: '', DOCKER_HOST: 'unix:///nowhere/docker.sock' };
-
-    it('is an error that names the three ways to get one', async () => {
-      const { stderr, exitCode } = await run(`await servers.${start.name}()`, {
-        ...nowhere,
-        DLOCK_TEST_SERVERS: '',
+  it('is skipped and reported by npm test, but fails it in CI', async () => {
+    const suite = 'tests/support/suites.ts quick integration/stores/redis/store base/shown';
+    const npmTest = (required: string) =>
+      execa(process.execPath, ['--import=tsx', ...suite.split(' ')], {
+        env: {
+          ...nowhere,
+          NODE_TEST_CONTEXT: undefined,
+          DLOCK_TEST_SERVERS: '',
+          DLOCK_TEST_REQUIRE_SERVERS: required,
+        },
       });
-      assert.equal(exitCode, 1);
-      assert.match(stderr, new RegExp(`There is no ${name} for the tests`));
-      assert.match(stderr, new RegExp(`set ${kind.variable} to`));
-      assert.match(stderr, /let Docker run/);
-      assert.match(stderr, /apt-get install -y (redis-server|memcached)/);
-      assert.match(stderr, /tried: no Docker engine listens at unix:\/\/\/nowhere\/docker.sock; /);
-    });
-
-    it('is an error that says so where it must come from Docker', async () => {
-      const { stderr, exitCode } = await run(`await servers.${start.name}()`, {
-        ...nowhere,
-        DLOCK_TEST_SERVERS: 'docker',
-      });
-      assert.equal(exitCode, 1);
-      assert.match(stderr, /DLOCK_TEST_SERVERS=docker, but no Docker engine listens/);
-    });
+    const { stdout } = await npmTest('');
+    assert.match(stdout, /pass [1-9].*SKIPPED:.*store\.test\.ts.*apt-get install -y redis/s);
+    await assert.rejects(npmTest('1'), /There is no Redis/);
   });
-}
+
+  it('is an error that says so where it must come from Docker', async () => {
+    const { stderr, exitCode } = await run(`await servers.startRedis()`, {
+      ...nowhere,
+      DLOCK_TEST_SERVERS: 'docker',
+    });
+    assert.equal(exitCode, 1);
+    assert.match(stderr, /DLOCK_TEST_SERVERS=docker, but no Docker engine listens/);
+  });
+});
 
 it('Redis starts empty, whatever lies in the temporary folder', async () => {
   const folder = temporaryDirectory();
@@ -179,7 +194,7 @@ async function answer(port: number, question: string): Promise<string> {
 async function accepts(port: number, host = '127.0.0.1'): Promise<boolean> {
   const socket = connect(port, host);
   try {
-    await once(socket, 'connect', { signal: AbortSignal.timeout(1_000) });
+    await once(socket, 'connect', { signal: AbortSignal.timeout(10_000) });
     return true;
   } catch {
     return false; // refused
@@ -190,7 +205,7 @@ async function accepts(port: number, host = '127.0.0.1'): Promise<boolean> {
 
 /** Waits until the server has stopped. Removing a container takes a while. */
 async function isGone(port: number): Promise<void> {
-  const end = performance.now() + 20_000;
+  const end = performance.now() + 60_000;
   while (await accepts(port)) {
     assert.ok(performance.now() < end, 'the server is still running');
     await sleep(50);
@@ -199,8 +214,9 @@ async function isGone(port: number): Promise<void> {
 
 /** Runs code in a separate process, with the exports of servers.ts as `servers`. */
 function run(code: string, env: Record<string, string> = {}) {
-  const program = `const servers = await import('${built('servers')}'); ${code}`;
-  return execa(process.execPath, ['--input-type=module', '--eval', program], {
+  const module = new URL('../../support/servers.ts', import.meta.url);
+  const program = `const servers = await import('${module}'); ${code}`;
+  return execa(process.execPath, ['--import=tsx', '--input-type=module', '--eval', program], {
     env,
     reject: false,
     stdin: 'ignore',

@@ -1,5 +1,5 @@
 /**
- * `npm run crashes [-- etcd mongodb postgres mysql] [--seconds 180]`: kills a server every ten seconds, while eight
+ * `npm run stress -- crashes [etcd mongodb postgres mysql] [--seconds 180]`: kills a server every ten seconds, while eight
  * processes compete for two locks. Of three etcd nodes it kills the leader, which starts again after five seconds. A
  * single database server starts again at once. Of three members of MongoDB, the primary steps down instead. Exits with
  * 1 if two valid leases overlapped, fences were out of order, or a lease was lost although it was renewed all the time.
@@ -72,10 +72,13 @@ const { values, positionals } = parseArgs({
   options: { seconds: { type: 'string', default: '180' } },
 });
 const duration = Number(values.seconds) * 1_000;
+if (withoutMongodb) console.error(`Skipping MongoDB: ${withoutMongodb}`);
 const able = Object.keys(subjects).filter((name) => name !== 'mongodb' || !withoutMongodb);
 const names = positionals.length > 0 ? positionals : able;
 if (!(duration > 0) || names.some((name) => !Object.hasOwn(subjects, name))) {
-  console.error(`usage: npm run crashes [-- ${Object.keys(subjects).join(' ')}] [--seconds 180]`);
+  console.error(
+    `usage: npm run stress -- crashes [${Object.keys(subjects).join(' ')}] [--seconds 180]`,
+  );
   process.exit(64);
 }
 

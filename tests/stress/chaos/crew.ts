@@ -8,7 +8,7 @@ import type { Gauges } from './stores.js';
 import type { Message, Orders } from './worker.js';
 
 /** How long a worker may take to follow an order after the last fault, in milliseconds. */
-const patience = 60_000;
+const orderTimeout = 60_000;
 
 /** A post of the crew, and the worker that has it now. */
 interface Post {
@@ -87,7 +87,7 @@ export class Crew {
 
   async #askForGauges({ worker }: Post): Promise<Gauges> {
     tell(worker, 'gauges');
-    const [answer] = await once(worker, 'message', { signal: AbortSignal.timeout(patience) });
+    const [answer] = await once(worker, 'message', { signal: AbortSignal.timeout(orderTimeout) });
     return answer;
   }
 
@@ -96,7 +96,7 @@ export class Crew {
     const late = setTimeout(() => {
       this.mishaps.push(`worker ${number} hangs`);
       worker.kill('SIGKILL');
-    }, patience);
+    }, orderTimeout);
     await ended(worker);
     clearTimeout(late);
   }

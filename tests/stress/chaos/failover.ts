@@ -1,5 +1,5 @@
 /**
- * `npm run failover [seconds]`: fails over a Redis master by Sentinel, while 50 workers compete for one lock, each with
+ * `npm run stress failover [seconds]`: fails over a Redis master by Sentinel, while 50 workers compete for one lock, each with
  * a client of its own. Prints what happened. Exits with 1 if bodies overlapped under valid leases, except by the loss
  * that docs/stores/redis.md describes.
  */

@@ -32,6 +32,8 @@ export interface Stage {
   /** Kinds of faults that are left out. */
   readonly spared: readonly FaultKind[];
   readonly ttl: number;
+  /** The faults that are over. */
+  readonly inflicted: Fault[];
 }
 
 /** The mean time between two faults of a kind, in milliseconds. */
@@ -81,7 +83,7 @@ export async function inflictFaults(
   rates: FaultRates,
   signal: AbortSignal,
 ): Promise<Fault[]> {
-  const inflicted: Fault[] = [];
+  const { inflicted } = stage;
   const repeat = async (kind: FaultKind, mean: number) => {
     while (await passes(-Math.log(1 - Math.random()) * mean, signal)) {
       const at = commonTime();

@@ -1,11 +1,7 @@
 /** Figures of a process that grow if it leaks. */
 import { readdirSync } from 'node:fs';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { collectGarbage } from '../../support/gc.js';
 import type { Gauges } from './stores.js';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
 
 export function processGauges(): Gauges {
   collectGarbage();

@@ -47,7 +47,7 @@ export interface Run {
 export async function run(
   kind: StoreKind,
   given: Plan,
-  during: (stage: Stage) => Promise<unknown>,
+  during: (stage: Stage, readHistory: () => History) => Promise<unknown>,
 ): Promise<Run> {
   const plan = { ...given, ...kind.pace };
   const { workers, mortals, contenders, rest, ttl, timeout, renewed } = plan;
@@ -60,18 +60,27 @@ export async function run(
   const crew = new Crew(workers, orders, directory);
   const posts = numbers(workers);
   const mortalPosts = posts.slice(workers - mortals);
-  const stage: Stage = { crew, scene, posts, mortals: mortalPosts, spared: kind.forfeits, ttl };
+  const stage: Stage = {
+    crew,
+    scene,
+    posts,
+    mortals: mortalPosts,
+    spared: kind.forfeits,
+    ttl,
+    inflicted: [],
+  };
 
   const over = new AbortController();
   const inflicting = inflictFaults(stage, plan.faults, over.signal);
-  await during(stage);
+  const readHistory = () => gatherHistory(readJournals(directory));
+  await during(stage, readHistory);
   over.abort();
   const faults = await inflicting;
   await crew.end();
   const until = commonTime();
   const mishaps = [...crew.mishaps, ...(await neverFree(scene, locks, ttl))];
 
-  const history = gatherHistory(readJournals(directory));
+  const history = readHistory();
   const violations = judge(history, kind);
   const clean = violations.length + mishaps.length === 0;
   if (clean) await rm(directory, { recursive: true });

@@ -1,5 +1,5 @@
 /**
- * `npm run chaos [-- redis memcache ...] [--together | --svg file] [--minutes 3]`: runs workers under random faults on
+ * `npm run stress -- chaos [redis memcache ...] [--together | --svg file] [--minutes 3]`: runs workers under random faults on
  * the stores, one after another, and reports the results. `--together` uses shared locks with different limits, on the
  * stores that support them. Exits with 1 if a promise was broken.
  */
@@ -28,7 +28,7 @@ const names = positionals.length > 0 ? positionals : able;
 const unable = names.filter((name) => !able.includes(name));
 if (unable.length > 0 || !(minutes > 0) || (values.together && values.svg)) {
   console.error(
-    `usage: npm run chaos [-- ${able.join(' ')}] [--together | --svg file] [--minutes 3]`,
+    `usage: npm run stress -- chaos [${able.join(' ')}] [--together | --svg file] [--minutes 3]`,
   );
   process.exit(64);
 }

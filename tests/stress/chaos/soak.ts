@@ -1,5 +1,5 @@
 /**
- * `npm run soak [-- redis|memcache|file|quorum] [--minutes 30]`: runs many processes with many locks under faults for a
+ * `npm run stress -- soak [redis|memcache|file|quorum] [--minutes 30]`: runs many processes with many locks under faults for a
  * long time, and samples their memory and handles. Exits with 1 if these grow, or if a promise was broken.
  */
 import { setTimeout as delay } from 'node:timers/promises';
@@ -24,7 +24,9 @@ const minutes = Number(values.minutes);
 const name = positionals[0] ?? 'redis';
 const kind = storeKinds[name];
 if (!kind || !(minutes > 0)) {
-  console.error(`usage: npm run soak [-- ${Object.keys(storeKinds).join('|')}] [--minutes 30]`);
+  console.error(
+    `usage: npm run stress -- soak [${Object.keys(storeKinds).join('|')}] [--minutes 30]`,
+  );
   process.exit(64);
 }
 

@@ -1,5 +1,5 @@
 /**
- * `npm run scale`: measures what many processes cost a Redis server. It compares real processes, as many as this
+ * `npm run stress scale`: measures what many processes cost a Redis server. It compares real processes, as many as this
  * machine can run, with up to ten thousand simulated ones, and with the model of docs/scale.md.
  */
 import { setTimeout as delay } from 'node:timers/promises';
