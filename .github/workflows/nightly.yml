@@ -34,6 +34,8 @@ jobs:
             run: npm run stress -- simulation ${{ github.run_number }}
           - what: mutants
             run: npm run stress -- mutants
+          - what: all unit cases
+            run: DLOCK_ALL_CASES=1 npm run test:unit schedule
           - what: all cases
             run: DLOCK_ALL_CASES=1 npm run test:integration etcd/cluster file/steps mysql/record postgres/record
     steps:

@@ -5,6 +5,7 @@ import { cycle } from './cycle.js';
 import { loss } from './loss.js';
 import { lostReply } from './lost-reply.js';
 import type { Measure } from './measure.js';
+import { schedules } from './schedules.js';
 import { turns } from './turns.js';
 
 export const measures: { readonly [name: string]: Measure } = {
@@ -14,4 +15,5 @@ export const measures: { readonly [name: string]: Measure } = {
   turns,
   loss,
   'lost-reply': lostReply,
+  schedules,
 };

@@ -91,9 +91,7 @@ async function run(paths: string[], concurrency: number): Promise<void> {
     // NestJS needs `experimentalDecorators`.
     ...(suite === 'examples' && { TSX_TSCONFIG_PATH: resolve('examples/tsconfig.json') }),
   };
-  const flags = '--import tsx --expose-gc --test --test-reporter=spec --test-timeout=600000'.split(
-    ' ',
-  );
+  const flags = '--import tsx --test --test-reporter=spec --test-timeout=600000'.split(' ');
   const all = [...flags, `--test-concurrency=${concurrency}`, ...options, ...paths];
   const { failed } = await execa(process.execPath, all, { env, stdio: 'inherit', reject: false });
   if (failed) process.exitCode = 1;
