@@ -1,55 +1,28 @@
-/** The Redis stores with less common clients: older versions, a pool, and iovalkey. */
-import { IoredisStore } from 'dlock-js/ioredis';
+/** The Redis stores with less common clients: older versions, iovalkey, a pool, and a function. */
 import { RedisStore } from 'dlock-js/redis';
-import { Redis as Redis5 } from 'ioredis5';
-import { Redis as Valkey } from 'iovalkey';
 import { createClientPool } from 'redis';
-import { createClient as createClient4 } from 'redis4';
-import { createClient as createClient5 } from 'redis5';
-import type { LockStore } from '../../../../src/store.js';
-import { testStore } from '../../../../src/testing/index.js';
+import { clients, connected, type OpeningClient } from '../../../support/clients.js';
 import { sharedRedis } from '../../../support/servers.js';
+import { testClient } from '../shared/client-cases.js';
 
 const url = await sharedRedis();
 
-/** Opens a client and a store that uses it. */
-type Open = () => Promise<{ store: LockStore; close(): unknown }>;
+for (const name of ['node-redis 5', 'node-redis 4', 'ioredis 5', 'iovalkey'] as const) {
+  testClient(name, async () => {
+    const opened = await connected<OpeningClient>(clients[name](url));
+    return { store: opened.createStore(), close: opened[Symbol.asyncDispose] };
+  });
+}
 
-const ioredis = (client: Redis5 | Valkey) => ({
-  store: new IoredisStore(client),
-  close: () => client.disconnect(),
-});
-
-const clients: Record<string, Open> = {
-  async 'node-redis 5'() {
-    const client = await createClient5({ url }).connect();
-    return { store: new RedisStore(client), close: () => client.destroy() };
-  },
-  async 'node-redis 4'() {
-    const client = await createClient4({ url }).connect();
-    return { store: new RedisStore(client), close: () => client.disconnect() };
-  },
-  'ioredis 5': async () => ioredis(new Redis5(url)),
-  iovalkey: async () => ioredis(new Valkey(url)),
-  async 'a pool of node-redis 6'() {
+for (const name of ['a pool of node-redis 6', 'a function']) {
+  const open = async () => {
     const pool = createClientPool({ url });
     await pool.connect();
-    return { store: new RedisStore(pool), close: () => pool.destroy() };
-  },
-};
-
-for (const [name, open] of Object.entries(clients)) {
-  testStore({
-    name,
-    cases: 'essential',
-    // A pool cannot subscribe, so waiting processes poll.
-    watch: !name.startsWith('a pool'),
-    queue: true,
-    sharing: true,
-    async create() {
-      const opened = await Promise.all([open(), open()]);
-      const [{ store }, { store: other }] = opened;
-      return { store, other, close: () => opened.forEach(({ close }) => void close()) };
-    },
-  });
+    const send = (command: string, args: string[]) => pool.sendCommand([command, ...args]);
+    return {
+      store: new RedisStore(name === 'a function' ? send : pool),
+      close: () => pool.destroy(),
+    };
+  };
+  testClient(name, open, { watch: false });
 }

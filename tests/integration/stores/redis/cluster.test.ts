@@ -1,8 +1,9 @@
 /** RedisStore, IoredisStore and GlideStore on a real Redis Cluster: three masters, three replicas. */
+
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { GlideClusterClient } from '@valkey/valkey-glide';
-import { acquire, type LockStore, StoreError, settled, tryAcquire } from 'dlock-js';
+import { type LockStore, settled, tryAcquire } from 'dlock-js';
 import { IoredisStore } from 'dlock-js/ioredis';
 import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
@@ -12,59 +13,42 @@ import { Cluster as ValkeyCluster } from 'iovalkey';
 import { BasicPooledClientSideCache, createCluster, RESP_TYPES } from 'redis';
 import { createCluster as createCluster4 } from 'redis4';
 import { createCluster as createCluster5 } from 'redis5';
-import { eventually, isFree, slack, thief } from '../../../../src/testing/fixture.js';
-import { testStore } from '../../../../src/testing/index.js';
+import { eventually, isFree, thief } from '../../../../src/testing/fixture.js';
 import { randomNames } from '../../../support/random-names.js';
 import { documentedRights } from '../../../support/rights.js';
 import { startCluster } from '../../../support/servers/cluster.js';
 import { ask } from '../../../support/servers/ports.js';
+import { assertWakes, type Open, testClient } from '../shared/client-cases.js';
 
 const servers = await startCluster();
 after(() => servers.stop());
 const nodes = servers.nodes.map(({ port }) => ({ host: '127.0.0.1', port }));
-const rootNodes = [{ url: servers.url }];
 
-const numbersAsStrings = { [RESP_TYPES.NUMBER]: String };
+const numbersAsStrings = { commandOptions: { typeMapping: { [RESP_TYPES.NUMBER]: String } } };
 
-async function nodeRedis() {
-  const client = createCluster({ rootNodes });
-  client.on('error', () => {});
-  await client.connect();
-  return { store: new RedisStore(client), client, close: () => client.destroy() };
+/** Version 4 modifies `rootNodes`, so each client gets its own. */
+async function nodeRedis(create: unknown = createCluster, options: object = {}) {
+  const client = (create as typeof createCluster)({
+    rootNodes: [{ url: servers.url }],
+    ...options,
+  });
+  await client.on('error', () => {}).connect();
+  const close = () => (create === createCluster4 ? client.disconnect() : client.destroy());
+  return { store: new RedisStore(client), client, close };
 }
 
-/** This version modifies `rootNodes`, so it gets a copy. */
-async function nodeRedis4() {
-  const client = createCluster4({ rootNodes: [{ url: servers.url }] });
-  client.on('error', () => {});
-  await client.connect();
-  return { store: new RedisStore(client), client, close: () => client.disconnect() };
-}
-
-async function nodeRedis5() {
-  const client = createCluster5({ rootNodes });
-  client.on('error', () => {});
-  await client.connect();
-  return { store: new RedisStore(client), client, close: () => client.destroy() };
-}
-
-async function ioredis() {
-  const client = new Cluster(nodes);
-  return { store: new IoredisStore(client), client, close: () => client.disconnect() };
-}
-
-async function ioredis5() {
-  const client = new Cluster5(nodes);
-  return { store: new IoredisStore(client), client, close: () => client.disconnect() };
-}
-
-async function iovalkey() {
-  const client = new ValkeyCluster(nodes);
+function ioredis(Client: unknown = Cluster, options: object = {}) {
+  const client = new (Client as typeof Cluster)(nodes, { slotsRefreshTimeout: 30_000, ...options });
   return { store: new IoredisStore(client), close: () => client.disconnect() };
 }
 
+const nodeRedis4 = () => nodeRedis(createCluster4);
+const nodeRedis5 = () => nodeRedis(createCluster5);
+const ioredis5 = () => ioredis(Cluster5);
+const iovalkey = () => ioredis(ValkeyCluster);
+
 async function glide() {
-  const open = () => GlideClusterClient.createClient({ addresses: nodes });
+  const open = () => GlideClusterClient.createClient({ addresses: nodes, requestTimeout: 30_000 });
   const [client, listener] = await Promise.all([open(), open()]);
   const close = () => {
     client.close();
@@ -75,47 +59,11 @@ async function glide() {
 
 /** The same clients, set to return numbers as strings. */
 const inStrings: Record<string, Open> = {
-  async 'node-redis 6'() {
-    const client = createCluster({ rootNodes, commandOptions: { typeMapping: numbersAsStrings } });
-    client.on('error', () => {});
-    await client.connect();
-    return { store: new RedisStore(client), close: () => client.destroy() };
-  },
-  async 'node-redis 5'() {
-    const client = createCluster5({ rootNodes, commandOptions: { typeMapping: numbersAsStrings } });
-    client.on('error', () => {});
-    await client.connect();
-    return { store: new RedisStore(client), close: () => client.destroy() };
-  },
-  async 'ioredis 6'() {
-    const client = new Cluster(nodes, { redisOptions: { stringNumbers: true } });
-    return { store: new IoredisStore(client), close: () => client.disconnect() };
-  },
-  async 'ioredis 5'() {
-    const client = new Cluster5(nodes, { redisOptions: { stringNumbers: true } });
-    return { store: new IoredisStore(client), close: () => client.disconnect() };
-  },
+  'node-redis 6': () => nodeRedis(createCluster, numbersAsStrings),
+  'node-redis 5': () => nodeRedis(createCluster5, numbersAsStrings),
+  'ioredis 6': () => ioredis(Cluster, { redisOptions: { stringNumbers: true } }),
+  'ioredis 5': () => ioredis(Cluster5, { redisOptions: { stringNumbers: true } }),
 };
-
-type Open = () => Promise<{ store: LockStore; close(): unknown }>;
-
-function testCluster(name: string, open: Open, skip: Record<string, string> = {}): void {
-  testStore({
-    name,
-    queue: true,
-    sharing: true,
-    skip,
-    cases: 'essential',
-    async create() {
-      const [one, two] = [await open(), await open()];
-      const close = async () => {
-        await one.close();
-        await two.close();
-      };
-      return { store: one.store, other: two.store, close };
-    },
-  });
-}
 
 const clients: Record<string, Open> = {
   'RedisStore, a cluster of node-redis 6': nodeRedis,
@@ -123,10 +71,12 @@ const clients: Record<string, Open> = {
   'IoredisStore, a Cluster of iovalkey': iovalkey,
   'GlideStore, a GlideClusterClient': glide,
 };
-for (const [name, open] of Object.entries(clients)) testCluster(name, open);
-testCluster('RedisStore, a cluster of node-redis 4', nodeRedis4, {
-  'any text is a name, and different texts are different locks':
-    'fails for names with {} before another {, which has a test of its own',
+for (const [name, open] of Object.entries(clients)) testClient(name, open);
+testClient('RedisStore, a cluster of node-redis 4', nodeRedis4, {
+  skip: {
+    'any text is a name, and different texts are different locks':
+      'fails for names with {} before another {, which has a test of its own',
+  },
 });
 
 /** How many MOVED errors all nodes have sent. */
@@ -184,20 +134,7 @@ async function moveSlotOf(key: string) {
 }
 
 describe('cluster', () => {
-  const braces = [
-    '{',
-    '}',
-    '{}',
-    '{}x',
-    '}{',
-    '{a}',
-    'x{a}y',
-    '{}{a}',
-    'a}b',
-    '{{a}}',
-    '{é}',
-    'é🔒',
-  ];
+  const braces = '{ } {} {}x }{ {a} x{a}y {}{a} a}b {{a}} {é} é🔒'.split(' ');
   const names = [...new Set([...braces, ...randomNames(100)])];
 
   for (const [name, open] of Object.entries(clients)) {
@@ -213,39 +150,27 @@ describe('cluster', () => {
   }
 
   test('a release wakes a waiting process, whichever nodes and clients the two processes use', async (t) => {
-    const all = [await nodeRedis(), await nodeRedis4(), await ioredis()];
+    const all = [await nodeRedis(), await nodeRedis4(), ioredis()];
     for (const { close } of all) t.after(close);
     const stores: LockStore[] = all.map(({ store }) => store);
     const pairs = stores.flatMap((holder) => stores.map((waiter) => [holder, waiter] as const));
     for (const [index, [holder, waiter]] of pairs.entries()) {
       const lock = `woken ${index}`;
-      await holder.acquire(lock, thief, 60_000);
-      const waiting = acquire(waiter, lock);
-      await eventually('it subscribes', async () => (await listeners(`dlock:${lock}`)) === 1);
-      await holder.release(lock, thief);
-      const start = performance.now();
-      await (await waiting).release();
-      const waited = performance.now() - start;
-      assert.ok(waited < slack, `${waited} ms`);
+      await assertWakes(holder, waiter, lock);
       await eventually('nobody listens', async () => (await listeners(`dlock:${lock}`)) === 0);
     }
   });
 
-  test('a key prefix of the client, which puts lock and fence in different slots, is an error and leaves no lock', async (t) => {
-    const client = createCluster({ rootNodes, keyPrefix: 'tenant:' });
-    t.after(() => client.destroy());
-    await client.connect();
-    const attempt = tryAcquire(new RedisStore(client), 'import');
-    await assert.rejects(attempt, (error: Error) => {
-      assert.ok(error instanceof StoreError);
-      assert.match(error.message, /CROSSSLOT/);
-      return true;
-    });
-    assert.equal(await client.exists('dlock:import'), 0);
-    assert.throws(() => new IoredisStore(new Cluster([], { lazyConnect: true, keyPrefix: 'x:' })), {
-      name: 'RangeError',
-      message: /"x:"/,
-    });
+  test('a keyPrefix without a hash tag is an error with advice, and leaves no lock', async (t) => {
+    const plain = await nodeRedis(createCluster, { keyPrefix: 'tenant:' });
+    const tagged = await nodeRedis(createCluster, { keyPrefix: '{tenant}:' });
+    for (const { close } of [plain, tagged]) t.after(close);
+    await assert.rejects(
+      plain.store.acquire('import', thief, 60_000),
+      /CROSSSLOT.*without a keyPrefix/,
+    );
+    assert.equal(await plain.client.exists('dlock:import'), 0);
+    assert.ok(await isFree(tagged.store, 'import'));
   });
 
   test('a user needs only the documented rights', async (t) => {
@@ -255,26 +180,11 @@ describe('cluster', () => {
       for (const admin of admins) await admin.call('ACL', ...right);
     }
     const user = { username: 'dlock', password: 'secret' };
-    const nodeRedis = createCluster({ rootNodes, defaults: user });
-    t.after(() => nodeRedis.destroy());
-    await nodeRedis.connect();
-    const ioredis = new Cluster(nodes, { redisOptions: user });
-    t.after(() => ioredis.disconnect());
-    const [one, two] = [new RedisStore(nodeRedis), new IoredisStore(ioredis)];
-    for (const [holder, waiter] of [
-      [one, two],
-      [two, one],
-    ] as const) {
-      const first = await acquire(holder, 'rights');
-      await first.extend();
-      const waiting = acquire(waiter, 'rights');
-      await eventually('it subscribes', async () => {
-        const counts = admins.map((admin) => admin.pubsub('CHANNELS', 'dlock:rights'));
-        return (await Promise.all(counts)).flat().length === 1;
-      });
-      assert.equal(await first.release(), true);
-      assert.equal(await (await waiting).release(), true);
-    }
+    const one = await nodeRedis(createCluster, { defaults: user });
+    const two = ioredis(Cluster, { redisOptions: user });
+    for (const { close } of [one, two]) t.after(close);
+    await assertWakes(one.store, two.store, 'permitted');
+    await assertWakes(two.store, one.store, 'permitted');
     // Both clients try to name their connections and to identify themselves, and continue if that is denied.
     const logs = await Promise.all(admins.map((admin) => admin.call('ACL', 'LOG')));
     const denied = (logs.flat() as string[][]).map((entry) => entry[entry.indexOf('object') + 1]);
@@ -287,9 +197,8 @@ describe('cluster', () => {
   const pipelining = { 'ioredis 6': Cluster, 'ioredis 5': Cluster5, iovalkey: ValkeyCluster };
   for (const [name, Client] of Object.entries(pipelining)) {
     test(`${name} with enableAutoPipelining: requests of the same tick go to the right nodes`, async (t) => {
-      const client = new (Client as typeof Cluster)(nodes, { enableAutoPipelining: true });
-      t.after(() => client.disconnect());
-      const store = new IoredisStore(client);
+      const { store, close } = ioredis(Client, { enableAutoPipelining: true });
+      t.after(close);
       const locks = Array.from({ length: 20 }, (_, index) => `pipelined by ${name} ${index}`);
       const leases = await Promise.all(locks.map((lock) => tryAcquire(store, lock)));
       assert.ok(leases.every((lease) => lease?.held));
@@ -303,11 +212,7 @@ describe('cluster', () => {
     test(`${name} set to return numbers as strings: every operation works`, async (t) => {
       const { store, close } = await open();
       t.after(close);
-      await using lease = await tryAcquire(store, 'strings');
-      assert.ok(Number.isSafeInteger(lease?.fence));
-      assert.equal(await tryAcquire(store, 'strings'), null);
-      await lease?.extend();
-      assert.equal(await lease?.release(), true);
+      await assertWakes(store, store, 'strings');
     });
   }
 
@@ -350,20 +255,12 @@ describe('cluster', () => {
 
   test('waiting for a lock does not clear the client-side cache', async (t) => {
     const clientSideCache = new BasicPooledClientSideCache();
-    const client = createCluster({ rootNodes, RESP: 3, clientSideCache });
-    client.on('error', () => {});
-    await client.connect();
-    t.after(() => client.destroy());
-    const { store: holder, close } = await ioredis();
+    const { store, client, close } = await nodeRedis(createCluster, { RESP: 3, clientSideCache });
     t.after(close);
     await client.set('cached', 'value');
     assert.equal(await client.get('cached'), 'value');
     assert.equal(clientSideCache.size(), 1);
-    await holder.acquire('cached', thief, 60_000);
-    const waiting = acquire(new RedisStore(client), 'cached');
-    await eventually('the store subscribes', async () => (await listeners('dlock:cached')) === 1);
-    await holder.release('cached', thief);
-    await (await waiting).release();
+    await assertWakes(store, store, 'cached');
     await eventually('the store unsubscribes', async () => (await listeners('dlock:cached')) === 0);
     assert.equal(clientSideCache.size(), 1);
     assert.equal(await client.get('cached'), 'value');

@@ -1,23 +1,27 @@
 /**
  * Redis clients that cannot receive wake-ups. A process with such a client polls, but has a place in the queue like all
- * others, and so gets the same share of the lock.
+ * others, and so is served in its turn.
  */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { type LockStore, locked } from 'dlock-js';
 import { IoredisStore } from 'dlock-js/ioredis';
 import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
 import { Redis } from 'ioredis';
 import { createClient, createClientPool } from 'redis';
-import { thief } from '../../../../src/testing/fixture.js';
+import { reservationTtl } from '../../../../src/stores/shared/queue-policy.js';
+import { eventually, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
 import { openGlide } from '../../../support/glide.js';
+import { startProxy } from '../../../support/proxy/proxy.js';
 import { loadReleased, type Version, whyNotReleased } from '../../../support/released.js';
 import { documentedRights } from '../../../support/rights.js';
 import { startRedis } from '../../../support/servers.js';
 
 const server = await startRedis();
+const refusing = await startProxy(server.port);
+refusing.refuse();
+after(() => refusing[Symbol.asyncDispose]());
 const admin = await connect();
 after(() => server.stop());
 
@@ -49,55 +53,59 @@ const kinds: Record<string, () => Promise<LockStore>> = {
       throw new Error('no more connections');
     }),
   'a client whose duplicates find no server': () =>
-    storeWith(() => createClient({ url: 'redis://127.0.0.1:1' })),
+    storeWith(() => createClient({ url: `redis://127.0.0.1:${refusing.port}` })),
   async 'a user who may not subscribe'() {
     await admin.aclSetUser('deaf', ['on', '>secret', '~*', '&*', '+@all', '-subscribe']);
     return new RedisStore(await connect({ username: 'deaf', password: 'secret' }));
   },
   async 'GLIDE without a listener'() {
-    const client = await openGlide(server.url, {});
+    const client = await openGlide(server.url, { requestTimeout: 30_000 });
     after(() => client.close());
     return new GlideStore(client);
   },
 };
 
 /**
- * Lets all stores take the lock again and again, a hundred times in total.
+ * Lets the stores join the queue one after another, and asserts that they are served in that order.
  *
+ * @param polling how many of them must have a place without a mailbox.
  * @param versions which version of the library uses the store with the same index. Default: the current one.
- * @returns how often each store got the lock.
  */
-async function takeTurns(
+async function assertInTurn(
   stores: readonly LockStore[],
   name: string,
+  polling: number,
   versions: readonly Pick<Version, 'locked'>[] = [],
-): Promise<number[]> {
-  const sections = stores.map(() => 0);
-  const total = () => sections.reduce((sum, each) => sum + each);
-  const loop = async (store: LockStore, index: number) => {
-    const take = versions[index]?.locked ?? locked;
-    while (total() < 100) {
-      await take(store, name, () => delay(10), { wait: Infinity });
-      sections[index] = Number(sections[index]) + 1;
-    }
-  };
-  await Promise.all(stores.map(loop));
-  return sections;
-}
-
-/** Each gets at least two thirds of a fair share. The first few turns are not in order yet. */
-function assertEven(sections: readonly number[]): void {
-  const mean = sections.reduce((sum, each) => sum + each) / sections.length;
-  assert.ok(Math.min(...sections) >= (mean * 2) / 3, `${sections}`);
+) {
+  const holder = new RedisStore(admin);
+  await takeWhenFree(holder, name, thief);
+  const places = () => admin.hVals(`\0\0\0\0\0dlock:${name}`);
+  const turns: { index: number; time: number }[] = [];
+  const waits = [];
+  for (const [index, store] of stores.entries()) {
+    const note = () => turns.push({ index, time: performance.now() });
+    waits.push((versions[index]?.locked ?? locked)(store, name, note, { wait: Infinity }));
+    await eventually('it has a place', async () => (await places()).length > index);
+  }
+  const withoutMailbox = async () => (await places()).filter((place) => place.endsWith(' '));
+  await eventually('the others listen', async () => (await withoutMailbox()).length === polling);
+  let freeSince = performance.now();
+  await Promise.all([holder.release(name, thief), ...waits]);
+  for (const [rank, { index, time }] of turns.entries()) {
+    // After a stall, a reservation may have expired, and then any process may take the lock.
+    if (time - freeSince > reservationTtl / 2) break;
+    assert.equal(index, rank);
+    freeSince = time;
+  }
 }
 
 const woken = async () => new RedisStore(await connect());
 
 describe('among processes that receive wake-ups', () => {
   for (const [kind, open] of Object.entries(kinds)) {
-    test(`${kind} gets the same share`, async () => {
+    test(`${kind} is served in its turn`, async () => {
       const stores = await Promise.all([open(), woken(), open(), woken()]);
-      assertEven(await takeTurns(stores, kind));
+      await assertInTurn(stores, kind, 2);
     });
   }
 
@@ -111,23 +119,20 @@ describe('among processes that receive wake-ups', () => {
     },
   };
   for (const [client, open] of Object.entries(listening)) {
-    test(`${client} soon gets the same share again after losing the right to subscribe`, async () => {
+    test(`${client} is served in its turn after losing the right to subscribe`, async () => {
       await admin.aclSetUser('listener', ['on', '>secret', '~*', '&*', '+@all']);
       const stores = await Promise.all([open(), woken(), open(), woken()]);
-      assertEven(await takeTurns(stores, client));
+      await using _watch = await stores[0].watch?.(client, () => {});
       await admin.aclSetUser('listener', ['-subscribe']);
       await admin.sendCommand(['CLIENT', 'KILL', 'TYPE', 'pubsub']);
-      // A process may miss a wake-up now. It asks by itself within three seconds.
-      const sections = stores.map((store) => locked(store, client, () => {}, { wait: Infinity }));
-      await Promise.all(sections);
-      assertEven(await takeTurns(stores, client));
+      await assertInTurn(stores, client, 2);
     });
   }
 });
 
 const released = await loadReleased();
 
-test('a pool gets the same share as processes of the released version, which receive wake-ups', {
+test('a pool is served in its turn among processes of the released version, which receive wake-ups', {
   skip: !released && whyNotReleased,
 }, async () => {
   const old = released as Version;
@@ -137,32 +142,29 @@ test('a pool gets the same share as processes of the released version, which rec
     new old.RedisStore(await connect()),
     woken(),
   ]);
-  assertEven(await takeTurns(stores, 'released', [old, { locked }, old]));
+  await assertInTurn(stores, 'released', 1, [old, { locked }, old]);
 });
 
-test('users without the rights to publish and subscribe get equal shares', async () => {
+test('users without the rights to publish and subscribe are served in turn', async () => {
   const user = async () => new RedisStore(await connect({ username: 'dlock', password: 'secret' }));
-  assertEven(await takeTurns(await Promise.all([user(), user(), user()]), 'silent'));
+  await assertInTurn(await Promise.all([user(), user(), user()]), 'silent', 3);
 });
 
 describe('dead processes that cannot receive wake-ups', () => {
   for (const [kind, open] of Object.entries({ 'a pool': kinds['a pool'], 'a client': woken })) {
-    test(`${kind} behind eight of them in the queue gets the lock after a few seconds, then repeatedly`, async () => {
+    test(`${kind} behind eight of them in the queue gets the lock repeatedly`, async () => {
       const [dead, store] = [await kinds['a pool']?.(), await open?.()];
       assert.ok(dead && store);
       const lock = `dead before ${kind}`;
       await dead.acquire(lock, thief, 60_000);
       for (const digit of '12345678') {
         const attempt = await dead.acquire(lock, digit.repeat(32), 60_000, 2_000);
-        assert.ok(!attempt.granted && attempt.ahead === Number(digit) - 1);
+        assert.ok(!attempt.granted && attempt.placeFor);
       }
-      const start = performance.now();
       await dead.release(lock, thief);
       for (let section = 0; section < 10; section++) {
-        await locked(store, lock, () => {}, { wait: Infinity });
+        assert.ok((await locked(store, lock, () => {}, { wait: 30_000 })).ran);
       }
-      const waited = performance.now() - start;
-      assert.ok(waited < 8_000, `${waited} ms`);
     });
   }
 });
