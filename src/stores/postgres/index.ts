@@ -3,7 +3,9 @@
  *
  * @module dlock-js/postgres
  */
+
 import { randomBytes } from 'node:crypto';
+import type { WithDurations } from '../../base/duration.js';
 import { within } from '../../base/time-limit.js';
 import type { Attempt, LockStore, News, Query } from '../../store.js';
 import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/options.js';
@@ -71,7 +73,7 @@ export class PostgresStore implements LockStore {
   readonly #listener: PostgresListener | undefined;
 
   /** @throws TypeError or RangeError for an unsupported client or invalid options. */
-  constructor(client: PostgresClient, options?: PostgresStoreOptions) {
+  constructor(client: PostgresClient, options?: WithDurations<PostgresStoreOptions>) {
     const limits = { prefix: textPrefixes, others: ['table', 'listener'] };
     const { prefix, ttl, timeout } = readOptions('PostgresStore', options, limits);
     const { table = defaultTable, listener } = options ?? {};

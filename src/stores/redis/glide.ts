@@ -3,8 +3,10 @@
  *
  * @module dlock-js/valkey-glide
  */
+
 import { checkOptions } from '../../base/arguments.js';
 import { idlePause } from '../../base/clock.js';
+import type { WithDurations } from '../../base/duration.js';
 import { growingPauses } from '../../base/pauses.js';
 import { checkClient } from '../shared/clients.js';
 import type { KeyedStoreOptions } from '../shared/options.js';
@@ -43,7 +45,7 @@ export interface GlideStoreOptions extends KeyedStoreOptions {
  */
 export class GlideStore extends RedisLocks {
   /** @throws TypeError or RangeError for another client, or invalid options. */
-  constructor(client: GlideClient, options: GlideStoreOptions = {}) {
+  constructor(client: GlideClient, options: WithDurations<GlideStoreOptions> = {}) {
     checkClient('@valkey/valkey-glide', client);
     checkOptions('GlideStore', options, ['prefix', 'ttl', 'timeout', 'listener']);
     const { listener, ...others } = options;

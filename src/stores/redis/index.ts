@@ -6,6 +6,7 @@
  *
  * @module dlock-js/redis
  */
+import type { WithDurations } from '../../base/duration.js';
 import { checkClient, libraryOf } from '../shared/clients.js';
 import type { KeyedStoreOptions } from '../shared/options.js';
 import { accessByFunction, type RedisCommand } from './command-function.js';
@@ -28,7 +29,7 @@ export interface RedisStoreOptions extends KeyedStoreOptions {}
  */
 export class RedisStore extends RedisLocks {
   /** @throws TypeError or RangeError for another client, or invalid options. */
-  constructor(client: RedisClient | RedisCommand, options?: RedisStoreOptions) {
+  constructor(client: RedisClient | RedisCommand, options?: WithDurations<RedisStoreOptions>) {
     const isFunction = typeof client === 'function';
     // Some clients of other databases are functions, too.
     if (!isFunction || libraryOf(client)) checkClient('redis', client);

@@ -3,6 +3,7 @@
  *
  * @module dlock-js/ioredis
  */
+import type { WithDurations } from '../../base/duration.js';
 import { checkClient } from '../shared/clients.js';
 import { type Corkable, corkForNow } from '../shared/cork.js';
 import type { KeyedStoreOptions } from '../shared/options.js';
@@ -57,7 +58,7 @@ export interface IoredisStoreOptions extends KeyedStoreOptions {}
  */
 export class IoredisStore extends RedisLocks {
   /** @throws TypeError or RangeError for another client, or invalid options. */
-  constructor(client: IoredisClient, options?: IoredisStoreOptions) {
+  constructor(client: IoredisClient, options?: WithDurations<IoredisStoreOptions>) {
     checkClient('ioredis', client);
     const { keyPrefix } = client.options;
     if (client.isCluster && keyPrefix) {

@@ -4,7 +4,9 @@
  * The key of a lock is prefix + name, and its value is exactly the token of the holder. That is the locking pattern
  * that redis.io describes under `SET`, so Dlock and other clients of that pattern exclude each other.
  */
+
 import { randomBytes } from 'node:crypto';
+import type { WithDurations } from '../../base/duration.js';
 import type { Attempt, LockStore, News } from '../../store.js';
 import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/options.js';
 import { unexpected } from '../shared/replies.js';
@@ -37,7 +39,11 @@ export abstract class RedisLocks implements LockStore {
   readonly #sender: ScriptSender;
 
   /** @param store the name of the class, for messages. */
-  protected constructor(store: string, access: RedisAccess, options?: KeyedStoreOptions) {
+  protected constructor(
+    store: string,
+    access: RedisAccess,
+    options?: WithDurations<KeyedStoreOptions>,
+  ) {
     const { prefix, ttl, timeout } = readOptions(store, options, { prefix: textPrefixes });
     this.ttl = ttl;
     this.timeout = timeout;
