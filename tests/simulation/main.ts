@@ -1,5 +1,5 @@
 /**
- * `npm run simulate`: makes many runs. It does without node:test, whose hooks follow every promise and take half of the
+ * `npm run stress simulation`: makes many runs. It does without node:test, whose hooks follow every promise and take half of the
  * time. Arguments: the simulations to run, `core`, `several`, `quorum` or `memcached` (default: all), and seeds
  * (default: a random one). Exits with 1 if an invariant was broken.
  */

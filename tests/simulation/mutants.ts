@@ -1,5 +1,5 @@
 /**
- * `npm run mutants`: breaks the code in one way after another, and checks that the simulation notices each. Exits with
+ * `npm run stress mutants`: breaks the code in one way after another, and checks that the simulation notices each. Exits with
  * 1 if a mutant survives. Arguments select mutants by a part of their name or file, or by their group: `server`,
  * `core`, `waiting`, `sharing`, `several`, `quorum` or `memcached`.
  */

@@ -6,9 +6,9 @@
  *   faults occur. Each simulated process has its own copy of the library (`core.ts`) and its own clocks (`process.ts`).
  * - The **invariants** are listed in `invariants.ts`, which also says how to add one.
  * - A **mutant** is a change that breaks the library, and that the simulation must notice. To add one, write its exact
- *   source text and a replacement into a file `*-mutants.ts`, and run `npm run mutants PART_OF_ITS_NAME`.
+ *   source text and a replacement into a file `*-mutants.ts`, and run `npm run stress mutants PART_OF_ITS_NAME`.
  *
- * These tests always make the same few runs. `npm run simulate` makes many random ones; so does
+ * These tests always make the same few runs. `npm run stress simulation` makes many random ones; so does
  * `DLOCK_SIMULATION_RUNS=10000` here. A run that fails is shrunk, and printed step by step. Set the
  * `DLOCK_SIMULATION_SEED` and `DLOCK_SIMULATION_PATH` that it prints to repeat it. A script that has found a
  * fault goes into `regressions.ts`.

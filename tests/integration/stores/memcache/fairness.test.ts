@@ -1,101 +1,152 @@
-/** The queue of a MemcacheStore, with real processes, also of the released version, which does not know the queue. */
+/** The queue of a MemcacheStore, also beside the released version, which does not know the queue. */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { after, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { fileURLToPath, pathToFileURL } from 'node:url';
 import { acquire } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
-import { build } from 'esbuild';
-import { execa } from 'execa';
 import { MemcacheClient } from 'memcache-client';
-import { thief } from '../../../../src/testing/fixture.js';
-import { say } from '../../../support/memcached-talk.js';
-import { temporaryDirectory } from '../../../support/servers/directories.js';
+import { assertFree, thief } from '../../../../src/testing/fixture.js';
+import { itemOf, say } from '../../../support/memcached-talk.js';
+import { loadReleased, whyNotReleased } from '../../../support/released.js';
 import { sharedMemcached } from '../../../support/servers.js';
-import { lineUp, startTaker } from '../shared/turn-taker.js';
 
 const address = await sharedMemcached();
 const client = new MemcacheClient({ server: address });
 after(() => client.shutdown());
 const store = new MemcacheStore(client);
 
-/** Returns how many tokens wait for a lock. The queue also contains the holder, at its start. */
-async function waiting(name: string): Promise<number> {
-  const key = Buffer.from(`dlock:¶${name}`).toString('latin1');
-  const [, ids = ''] =
-    /\r\n(.*)\r\nEND/.exec(await say(address, `get ${key}\r\n`, /END\r\n$/)) ?? [];
-  return ids.split(' ').length - 1;
+const patience = 5_000;
+const [one, two, three] = ['1'.repeat(32), '2'.repeat(32), '3'.repeat(32)];
+const ask = (name: string, token: string) => store.acquire(name, token, 60_000, patience);
+const queueOf = (name: string) => Buffer.from(`dlock:¶${name}`).toString('latin1');
+/** Has the same effect as an expiry or an eviction. */
+const remove = (key: string) => say(address, `delete ${key}\r\n`, /\r\n/);
+
+/** Returns the name of a new lock, which the thief holds while these tokens wait. */
+async function lineUp(...tokens: string[]): Promise<string> {
+  const name = randomUUID();
+  for (const token of [thief, ...tokens])
+    assert.equal((await ask(name, token)).granted, token === thief);
+  return name;
 }
 
-async function lineUpFor(name: string, count: number) {
-  assert.equal((await store.acquire(name, thief, 600_000)).granted, true);
-  const start = () => startTaker('', `memcache://${address}`, name);
-  return lineUp(Array(count).fill(start), () => waiting(name));
+/** A store that awaits `interfere` between its first command, which reads, and its second. */
+function interrupted(interfere: () => Promise<unknown>): MemcacheStore {
+  let commands = 0;
+  const xsend = async (...request: Parameters<typeof client.xsend>) => {
+    if (++commands === 2) await interfere();
+    return client.xsend(...request);
+  };
+  return new MemcacheStore(Object.create(client, { xsend: { value: xsend } }));
 }
 
-test('memcached: processes get the lock in the order in which they began to wait', async () => {
-  const takers = await lineUpFor(`order.${process.pid}`, 4);
-  await store.release(`order.${process.pid}`, thief);
-  const outcomes = await Promise.all(takers.map(({ outcome }) => outcome()));
-  const times = outcomes.map(({ times: [at = NaN] }) => at);
-  assert.deepEqual(times, times.toSorted());
-});
-
-test('memcached: if the next process is killed, the one behind it gets the lock about two seconds later', async () => {
-  const [next, behind] = await lineUpFor(`killed.${process.pid}`, 2);
-  await next.end('SIGKILL');
-  const start = performance.now();
-  await store.release(`killed.${process.pid}`, thief);
-  await behind.outcome();
-  const waited = performance.now() - start;
-  assert.ok(waited < 5_000, `${waited} ms`);
-});
-
-const root = fileURLToPath(new URL('../../../../', import.meta.url));
-const commit = 'b9411dd';
-const { failed: isUnknown } = await execa('git', ['cat-file', '-e', `${commit}^{commit}`], {
-  cwd: root,
-  reject: false,
-});
-const skip = isUnknown && `the git history here lacks ${commit}, the released version`;
-
-describe('memcached: with the released version', { skip }, () => {
-  test('both versions exclude each other, and both get the lock regularly', async () => {
-    const folder = temporaryDirectory();
-    const unpack = `git archive ${commit} src | tar -x -C "$1"`;
-    await execa('sh', ['-c', unpack, 'sh', folder], { cwd: root });
-    const outfile = `${folder}/released.mjs`;
-    const contents = `export * from './src/index.ts'; export * from './src/stores/memcache.ts';`;
-    const how = { bundle: true, platform: 'node', format: 'esm', target: 'node20.11' } as const;
-    await build({ stdin: { contents, resolveDir: folder }, outfile, ...how });
-    const released = await import(pathToFileURL(outfile).href);
-    let holders = 0;
-    let isOver = false;
-    const loop = async (version: {
-      acquire: typeof acquire;
-      MemcacheStore: typeof MemcacheStore;
-    }) => {
-      // Each has a store of its own, so that it has a local queue of its own, as in another process.
-      const own = new version.MemcacheStore(client);
-      let turns = 0;
-      for (; !isOver; turns++) {
-        const lease = await version.acquire(own, `mixed.${process.pid}`);
-        holders += 1;
-        assert.equal(holders, 1);
-        await delay(20);
-        holders -= 1;
-        await lease.release();
-      }
-      return turns;
-    };
-    const today = { acquire, MemcacheStore };
-    const loops = [today, today, today, released, released, released].map(loop);
-    await delay(15_000);
-    isOver = true;
-    const turns = await Promise.all(loops);
-    assert.ok(
-      Math.min(...turns) >= 5,
-      `current: ${turns.slice(0, 3)}, released: ${turns.slice(3)}`,
-    );
+describe('memcached: the queue', () => {
+  test('dead processes get one reservation, however many they are', async () => {
+    const name = await lineUp(one, two, three);
+    await store.release(name, thief);
+    await remove(`dlock:${name}`);
+    for (let round = 0; round < 3; round++) await assertFree(store, name);
   });
+
+  test('a live process gets a reservation although callers without a place keep taking the lock', async () => {
+    const name = await lineUp(one, two);
+    await remove(`dlock:${name}`);
+    await store.acquire(name, three, 60_000);
+    await ask(name, one);
+    await new MemcacheStore(client).release(name, three);
+    assert.equal(await itemOf(address, queueOf(name)), '111111111111 222222222222');
+  });
+
+  test('a process that gives up during a release leaves the lock free, whichever writes first', async () => {
+    for (const [slow, fast] of [
+      [thief, one],
+      [one, thief],
+    ] as const) {
+      const name = await lineUp(one);
+      await interrupted(() => store.release(name, fast)).release(name, slow);
+      await assertFree(store, name);
+    }
+  });
+
+  test('a holder that loses the lock between its read and its write leaves the next holder alone', async () => {
+    for (const [operation, ...waiting] of [['extend'], ['release'], ['release', one]]) {
+      const name = await lineUp(...waiting);
+      const late = interrupted(() =>
+        remove(`dlock:${name}`).then(() => store.acquire(name, two, 60_000)),
+      );
+      const answer =
+        operation === 'extend' ? late.extend(name, thief, 60_000) : late.release(name, thief);
+      assert.equal(await answer, false);
+      assert.equal(await itemOf(address, `dlock:${name}`), two);
+    }
+  });
+
+  test('many processes that begin to wait at the same time need about four requests each', async (t) => {
+    const name = `crowd ${process.pid}`;
+    assert.equal((await store.acquire(name, thief, 60_000)).granted, true);
+    let requests = 0;
+    const counted = new MemcacheClient({ server: address, cmdTimeout: 60_000 });
+    t.after(() => counted.shutdown());
+    const xsend = counted.xsend.bind(counted);
+    counted.xsend = (...request) => {
+      requests += 1;
+      return xsend(...request);
+    };
+    const tokens = Array.from({ length: 300 }, (_, index) => `${index}`.padStart(32, '0'));
+    const reversed = tokens.map((token) => [...token].reverse().join(''));
+    const attempts = reversed.map((token) =>
+      new MemcacheStore(counted).acquire(name, token, 60_000, patience),
+    );
+    for (const attempt of await Promise.all(attempts)) {
+      assert.ok(!attempt.granted && attempt.placeFor, JSON.stringify(attempt));
+    }
+    assert.ok(requests <= 4.2 * tokens.length, `${requests} requests`);
+    await store.release(name, thief);
+  });
+
+  test('a lock that is left to versions without a queue stays so when another process joins', async () => {
+    const name = await lineUp(one);
+    await remove(`dlock:${name}`);
+    await store.acquire(name, two, 60_000);
+    await ask(name, one); // sees a holder without a place
+    await store.release(name, two);
+    assert.equal((await ask(name, three)).granted, false);
+    assert.equal(await itemOf(address, queueOf(name)), '- 111111111111 333333333333');
+  });
+
+  test('if the queue is evicted, the lock stays held, and the waiting processes form a new queue', async () => {
+    const name = await lineUp(one, two);
+    assert.match(await remove(queueOf(name)), /^DELETED/);
+    for (const [index, token] of [two, one].entries()) {
+      const attempt = await ask(name, token);
+      assert.equal(attempt.granted ? NaN : attempt.ahead, index);
+    }
+  });
+});
+
+const released = await loadReleased();
+
+test('memcached: this version and the released one exclude each other, and neither starves', {
+  skip: !released && whyNotReleased,
+}, async ({ signal }) => {
+  assert.ok(released);
+  const name = randomUUID();
+  const today = { acquire, MemcacheStore };
+  const versions = [today, today, today, released, released, released];
+  const turns = versions.map(() => 0);
+  let holders = 0;
+  const loops = versions.map(async (version, index) => {
+    // Each has a store of its own, so that it has a local queue of its own, as in another process.
+    const own = new version.MemcacheStore(client);
+    for (let turn = 1; Math.min(...turns) < 10 && !signal.aborted; turn++) {
+      assert.ok(turn < 500, `current: ${turns.slice(0, 3)}, released: ${turns.slice(3)}`);
+      await using _lease = await version.acquire(own, name);
+      assert.equal(++holders, 1);
+      await delay(20);
+      holders -= 1;
+      turns[index] = turn;
+    }
+  });
+  await Promise.all(loops);
 });

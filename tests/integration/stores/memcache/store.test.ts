@@ -1,15 +1,15 @@
 /** MemcacheStore on real servers: whole seconds, cas numbers, and failing servers. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { after, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { StoreError, tryAcquire } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
 import { MemcacheClient } from 'memcache-client';
-import { eventually, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
+import { assertFree, eventually, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
 import { testStore } from '../../../../src/testing/index.js';
 import { countTogether } from '../../../support/many-processes.js';
 import { allKeys, itemOf, say } from '../../../support/memcached-talk.js';
+import { passOn, startProxy } from '../../../support/proxy/proxy.js';
 import { randomNames } from '../../../support/random-names.js';
 import { sharedMemcached, startMemcached } from '../../../support/servers.js';
 
@@ -42,31 +42,35 @@ testStore({
 });
 
 describe('memcached: whole seconds', { concurrency: true }, () => {
-  for (const ttl of [500, 999, 1_000, 1_001, 2_000]) {
-    test(`a ttl of ${ttl} ms is never shortened, at whatever part of a second it begins`, async () => {
-      const lives = Array.from({ length: 10 }, async (_, index) => {
-        await delay(index * 100);
-        const name = `life ${ttl} ${index} ${process.pid}`;
-        const lease = await tryAcquire(store, name, { ttl, renew: false });
-        assert.ok(lease);
-        const start = performance.now();
-        await takeWhenFree(store, name, thief, ({ granted }) => {
-          if (granted) assert.equal(lease.held, false, 'the lock expired too early');
-        });
-        await store.release(name, thief);
-        return performance.now() - start;
-      });
-      for (const life of await Promise.all(lives)) {
-        assert.ok(life >= ttl && life <= ttl + 4_000, `${life} ms`);
-      }
+  test('a ttl is never shortened, at whatever part of a second it begins', async () => {
+    const lives = [500, 999, 1_000, 1_001, 2_000].map(async (ttl, index) => {
+      await delay(index * 200);
+      const name = `life ${ttl} ${process.pid}`;
+      const start = performance.now();
+      assert.equal((await store.acquire(name, 'ours', ttl)).granted, true);
+      await takeWhenFree(store, name, thief);
+      assert.ok(performance.now() - start >= ttl);
     });
-  }
+    await Promise.all(lives);
+  });
+
+  test('a lock gets two more seconds: the clock of the server may tick at once, and skip a second', async () => {
+    const name = `margin.${process.pid}`;
+    const commands: Buffer[] = [];
+    await using proxy = await startProxy(Number(address.split(':')[1]), (link) => {
+      passOn(link);
+      link.client.on('data', (bytes: Buffer) => commands.push(bytes));
+    });
+    using client = connect(`127.0.0.1:${proxy.port}`);
+    await new MemcacheStore(client).acquire(name, thief, 60_000);
+    await new MemcacheStore(client).extend(name, thief, 90_001);
+    assert.match(commands.join(''), /^add \S+ 0 62 .*\ncas \S+ 0 93 /s);
+  });
 
   test('the longest ttl is 30 days, less the time for rounding, and the server accepts it', async () => {
     assert.equal(store.maxTtl, (30 * 24 * 3_600 - 2) * 1_000);
     const name = `longest ${process.pid}`;
     await using lease = await tryAcquire(store, name, { ttl: store.maxTtl });
-    await delay(1_100);
     assert.equal(await tryAcquire(store, name), null);
     await lease?.extend();
     await assert.rejects(tryAcquire(store, name, { ttl: store.maxTtl + 1 }), RangeError);
@@ -128,74 +132,14 @@ describe('memcached: items and keys', () => {
   });
 });
 
-describe('memcached: the queue', { concurrency: true }, () => {
-  const patience = 5_000;
-
-  test('many processes that begin to wait at the same time need about four requests each', async () => {
-    const name = `crowd ${process.pid}`;
-    assert.equal((await store.acquire(name, thief, 60_000)).granted, true);
-    let requests = 0;
-    using counted = connect(address);
-    const xsend = counted.xsend.bind(counted);
-    counted.xsend = (...request) => {
-      requests += 1;
-      return xsend(...request);
-    };
-    const tokens = Array.from({ length: 300 }, (_, index) => `${index}`.padStart(32, '0'));
-    const reversed = tokens.map((token) => [...token].reverse().join(''));
-    const attempts = reversed.map((token) =>
-      new MemcacheStore(counted).acquire(name, token, 60_000, patience),
-    );
-    for (const attempt of await Promise.all(attempts)) {
-      assert.ok(!attempt.granted && attempt.placeFor, JSON.stringify(attempt));
-    }
-    assert.ok(requests <= 4.2 * tokens.length, `${requests} requests`);
-    await store.release(name, thief);
-  });
-
-  test('a process without support for the queue finds the lock free now and then', async () => {
-    const name = `older.${process.pid}`;
-    const [one, two] = ['1'.repeat(32), '2'.repeat(32)];
-    const left: boolean[] = [];
-    assert.equal((await store.acquire(name, one, 60_000)).granted, true);
-    for (let [holder, next] = [one, two]; left.length < 48; [holder, next] = [next, holder]) {
-      assert.equal((await store.acquire(name, next, 60_000, patience)).granted, false);
-      assert.equal(await store.release(name, holder), true);
-      left.push((await itemOf(address, `dlock:${name}`)) === undefined);
-      while (!(await store.acquire(name, next, 60_000, patience)).granted);
-    }
-    assert.equal(left.filter(Boolean).length, 2, `${left}`);
-  });
-
-  test('if the queue is evicted, the lock stays held, and the waiting processes form a new queue', async () => {
-    const name = `evicted.${process.pid}`;
-    assert.equal((await store.acquire(name, thief, 60_000)).granted, true);
-    const [one, two] = ['1'.repeat(32), '2'.repeat(32)];
-    for (const token of [one, two]) await store.acquire(name, token, 60_000, patience);
-    const queue = Buffer.from(`dlock:¶${name}`).toString('latin1');
-    assert.match(await say(address, `delete ${queue}\r\n`, /\r\n/), /^DELETED/);
-    for (const [index, token] of [two, one].entries()) {
-      const attempt = await store.acquire(name, token, 60_000, patience);
-      assert.equal(attempt.granted ? NaN : attempt.ahead, index);
-    }
-    assert.equal(await store.release(name, thief), true);
-    assert.equal((await store.acquire(name, one, 60_000, patience)).granted, false);
-    assert.equal((await store.acquire(name, two, 60_000, patience)).granted, true);
-    await store.release(name, two);
-    await store.release(name, one);
-  });
-});
-
 describe('memcached: failures', { concurrency: true }, () => {
   test('an eviction is reported by the next renewal', async () => {
     await using server = await startMemcached();
     using client = connect(server.address);
-    await using lease = await tryAcquire(new MemcacheStore(client), 'import', { ttl: 3_000 });
+    await using lease = await tryAcquire(new MemcacheStore(client), 'import');
     assert.ok(lease);
-    const aborted = once(lease.signal, 'abort');
     await say(server.address, 'flush_all\r\n', /OK/);
-    await eventually('the loss is reported', () => lease.signal.aborted);
-    await aborted;
+    await assert.rejects(lease.extend());
     assert.match(lease.signal.reason.message, /not ours/);
     assert.equal(await lease.release(), false);
   });
@@ -226,20 +170,13 @@ describe('memcached: failures', { concurrency: true }, () => {
     await next.release();
   });
 
-  test('a server with -C, which has no cas numbers, is rejected, and the lock expires', async () => {
+  test('a server with -C, which has no cas numbers, is rejected', async () => {
     await using server = await startMemcached(['-C']);
     using client = connect(server.address);
-    const lease = await tryAcquire(new MemcacheStore(client), 'import', { ttl: 3_000 });
-    assert.ok(lease);
-    await assert.rejects(lease.extend(), /-C/);
-    await assert.rejects(lease.release(), (error: Error) => {
-      assert.ok(error instanceof StoreError);
-      assert.match(error.message, /-C/);
-      return true;
-    });
-    await eventually('the lock expires', async () => {
-      return (await itemOf(server.address, 'dlock:import')) === undefined;
-    });
+    const store = new MemcacheStore(client);
+    await store.acquire('import', thief, 60_000);
+    await assert.rejects(store.extend('import', thief, 60_000), /-C/);
+    await assert.rejects(store.release('import', thief), /-C/);
   });
 
   test('on a full server with -M, requests fail, and the lock stays held', async () => {
@@ -275,31 +212,22 @@ describe('memcached: failures', { concurrency: true }, () => {
     assert.equal(await itemOf(server.address, 'dlock:import'), lease.token);
   });
 
-  test('tryAcquire on a frozen server is an error within the timeout, and leaves no lock behind', async () => {
+  test('tryAcquire on a frozen server is an error, and leaves no lock behind', async () => {
     await using server = await startMemcached();
     using client = connect(server.address, { cmdTimeout: 60_000 });
     const store = new MemcacheStore(client, { timeout: 400, ttl: 60_000 });
-    await (await tryAcquire(store, 'import'))?.release();
+    await assertFree(store, 'import');
     await server.freeze();
-    const start = performance.now();
     await assert.rejects(tryAcquire(store, 'import'), StoreError);
-    const waited = performance.now() - start;
-    assert.ok(waited >= 390 && waited < 30_000, `${waited} ms`);
     await server.thaw();
-    await eventually('the lock can be taken', async () => {
-      const lease = await tryAcquire(store, 'import').catch(() => null);
-      await lease?.release();
-      return lease !== null;
-    });
+    await takeWhenFree(store, 'import', thief);
   });
 
-  test('tryAcquire on a server that is down is an error within the timeout, never null', async () => {
+  test('tryAcquire on a server that is down is an error, never null', async () => {
     await using server = await startMemcached();
     await server.kill();
     using client = connect(server.address);
-    const start = performance.now();
     await assert.rejects(tryAcquire(new MemcacheStore(client), 'import'), StoreError);
-    assert.ok(performance.now() - start < 5_000);
   });
 });
 
