@@ -67,3 +67,14 @@ describe('the guard of the command', () => {
     assert.match(told.message, /the store says that it is not ours/);
   });
 });
+
+test('the deadline for SIGKILL is half a second before the lease ends, and moves with each renewal', async () => {
+  await using lease = await acquire(store, 'import');
+  const reported: [margin: number, grace: number][] = [];
+  const { cancel } = guard(lease, ttl, 3_600_000, Infinity, (timeLeft, grace) => {
+    reported.push([Math.round(lease.remaining - timeLeft), grace]);
+  });
+  await lease.extend();
+  cancel();
+  assert.deepEqual(reported, Array(2).fill([500, ttl / 3]));
+});

@@ -49,3 +49,11 @@ test('known processes are killed before the others are listed', { skip }, async 
   await clock.passing(new ProcessTree({ pid, isRunning }, 'mark', listAll).stop(500));
   assert.deepEqual(steps.slice(0, 4), ['list', 'SIGTERM', 'SIGCONT', 'SIGKILL']);
 });
+
+test('another process that has got the pid of the command receives no signal', async (t) => {
+  const { mock } = t.mock.method(process, 'kill', () => true);
+  const root = { pid: 10_000_000, isRunning: () => mock.callCount() === 0 };
+  const listAll = () => [{ pid: root.pid, parent: 1, started: root.isRunning() ? '1' : '2' }];
+  await clock.passing(new ProcessTree(root, 'mark', listAll).stop(200));
+  assert.equal(mock.calls.map((call) => call.arguments[1]).join(), 'SIGTERM,SIGCONT');
+});
