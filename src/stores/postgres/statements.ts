@@ -101,12 +101,16 @@ SELECT count(*) = 1 AS ours FROM extended`;
  * queue wants it exclusively, too, and that place has not expired.
  *
  * Parameters: key, token, channel, timeout. Returns no row in all other cases; then run `releaseQueued`.
+ *
+ * It has no CTE and no join, since the server would set up those nodes of the plan for each release.
  */
 export function release(table: string): string {
   const isShared = `token = '>shared'`;
   const rest = `nullif(holders - mine, '{}')`;
+  const tell = (mailbox: string, ms: number) =>
+    `pg_notify(${mailbox}, '${ms} ' || encode(key, 'hex'))`;
+  const backup = `queue -> least(jsonb_array_length(queue) - 1, ${backupWaiterOffset})`;
   return `
-WITH released AS (
   UPDATE ${table} SET
     token = CASE WHEN ${isShared} THEN CASE WHEN ${rest} IS NULL THEN '' ELSE token END
       WHEN queue -> 0 ->> 3 = '${nobody}' THEN ''
@@ -119,26 +123,17 @@ WITH released AS (
     holders = CASE WHEN ${isShared} THEN ${rest} ELSE queue -> 0 END,
     queue = nullif(queue - 0, '[]')
   FROM (
-    SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS mine, CAST($3 AS text) AS channel, ${now} AS now,
-      ${setLockTimeout('$4')}
-  ) AS asked
-  WHERE key = id AND ends > statement_timestamp() AND CASE
+    SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS mine, CAST($3 AS text) AS channel, ${now} AS now
+  ) AS released
+  WHERE key = id AND ${setLockTimeout('$4')} <> '' AND ends > statement_timestamp() AND CASE
     WHEN ${isShared} THEN queue IS NULL AND CAST(holders -> mine ->> 0 AS float8) > now
     ELSE token = mine AND (queue IS NULL OR queue -> 0 ->> 2 = '1' AND CAST(queue -> 0 ->> 1 AS float8) > now) END
-  RETURNING channel, encode(key, 'hex') AS lock, holders, queue,
-    holders IS NOT NULL AND token <> '>shared' AS calls, awaited > statement_timestamp() AS is_awaited
-)
-SELECT true AS ours, (
-  SELECT count(pg_notify(mailbox, ms || ' ' || lock))
-  FROM (VALUES
-    (CASE WHEN calls THEN holders ->> 3 END, 0),
-    (CASE WHEN is_awaited AND NOT calls THEN channel END, -1),
-    (CASE WHEN calls THEN queue -> 0 ->> 3 END, ${alarms[0]}),
-    (CASE WHEN calls AND queue -> 1 IS NOT NULL
-      THEN queue -> least(jsonb_array_length(queue) - 1, ${backupWaiterOffset}) ->> 3 END, ${alarms[1]})
-  ) AS news(mailbox, ms)
-  WHERE mailbox IS NOT NULL) AS told
-FROM released`;
+  RETURNING true AS ours, CASE
+    WHEN holders IS NOT NULL AND token <> '>shared' THEN num_nonnulls(
+      ${tell('holders ->> 3', 0)},
+      CASE WHEN queue IS NOT NULL THEN ${tell('queue -> 0 ->> 3', alarms[0])} END,
+      CASE WHEN queue -> 1 IS NOT NULL THEN ${tell(`${backup} ->> 3`, alarms[1])} END)
+    WHEN awaited > statement_timestamp() THEN num_nonnulls(${tell('channel', -1)}) END AS told`;
 }
 
 /**

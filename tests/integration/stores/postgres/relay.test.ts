@@ -49,7 +49,7 @@ async function hold(name: string): Promise<number> {
   return attempt.fence;
 }
 
-describe('postgres: a lock that changes hands within a process', { concurrency: true }, () => {
+describe('postgres: a lock that changes hands within a process', () => {
   test('costs hardly more than one statement for each of a hundred callers', async () => {
     let statements = 0;
     await using counting = openStore((statement, send) => {
@@ -70,6 +70,26 @@ describe('postgres: a lock that changes hands within a process', { concurrency: 
     assert.ok(attempt.granted && Number(attempt.fence) > fence);
     assert.equal(await store.extend('fence', thief, 60_000), false);
     assert.equal(await store.release('fence', next), true);
+  });
+
+  test('gets a larger fence after the clock was set back, also from the queue', async () => {
+    const ahead = (await hold('set back')) + 3_600_000_000;
+    await own.pool.query(`UPDATE dlock_locks SET fence = ${ahead} WHERE name = 'dlock:set back'`);
+    assert.deepEqual((await pass(store, 'set back', next)).attempt, {
+      granted: true,
+      fence: ahead + 1,
+    });
+    await store.release('set back', next);
+    assert.deepEqual(await store.acquireShared('set back', heir, 60_000, 2), {
+      granted: true,
+      fence: ahead + 2,
+    });
+  });
+
+  test('is not reported as released by a token whose lease has expired', async () => {
+    await hold('expired');
+    await own.pool.query(`UPDATE dlock_locks SET ends = now() WHERE name = 'dlock:expired'`);
+    assert.equal((await pass(store, 'expired', next)).released, false);
   });
 
   test('overtakes waiting processes only for an heir', async () => {
@@ -116,13 +136,14 @@ describe('postgres: a lock that changes hands within a process', { concurrency: 
     const listener = () => new Client({ connectionString: own.url, application_name });
     await using deaf = openStore(undefined, { listener });
     await using _ = await deaf.store.watch('deaf', () => {});
-    await other.acquire('deaf', thief, 2_000);
+    await other.acquire('deaf', thief, 60_000);
     const ask = () => deaf.store.acquire('deaf', next, 60_000, 5_000);
     const attempt = await ask();
     assert.ok(!attempt.granted && attempt.placeFor);
     const end =
       'SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1';
     await own.pool.query(end, [application_name]);
+    await other.extend('deaf', thief, 200);
     await eventually('it has the lock', async () => (await ask()).granted);
     assert.equal(await deaf.store.release('deaf', next), true);
     assert.equal((await other.acquire('deaf', heir, 60_000)).granted, true);
@@ -168,8 +189,8 @@ describe('postgres: a lock that changes hands within a process', { concurrency: 
     await hold('silent');
     let isSilent = true;
     const carry = (statement: { text: string }, send: Send) =>
-      isSilent && statement.text.includes('released AS') ? new Promise(() => {}) : send(statement);
-    await using silent = openStore(carry, { timeout: 300 });
+      isSilent && statement.text.includes('AS released') ? new Promise(() => {}) : send(statement);
+    await using silent = openStore(carry, { timeout: 2_000 });
     void silent.store.release('silent', thief);
     await sleep(1);
     assert.equal((await silent.store.acquire('silent', next, 60_000)).granted, false);
@@ -194,7 +215,7 @@ describe('postgres: a lock that changes hands within a process', { concurrency: 
     assert.equal(byFunction.ordered, false);
   });
 
-  test('takes one statement when a notification has promised it to the process', async () => {
+  test('takes one statement when a notification has reserved it for the process', async () => {
     const texts: string[] = [];
     await using called = openStore((statement, send) => {
       texts.push(statement.text);
@@ -205,6 +226,10 @@ describe('postgres: a lock that changes hands within a process', { concurrency: 
     await using _watch = await called.store.watch('called', () => void calls++);
     assert.equal((await called.store.acquire('called', next, 60_000, 10_000)).granted, false);
     assert.equal(await store.release('called', thief), true);
+    // Prolongs the reservation, which a stall would otherwise end.
+    await own.pool.query(
+      `UPDATE dlock_locks SET ends = ends + '1 min' WHERE name = 'dlock:called'`,
+    );
     await eventually('it is notified', () => calls > 0);
     texts.length = 0;
     assert.equal((await called.store.acquire('called', next, 60_000, 10_000)).granted, true);

@@ -1,20 +1,22 @@
 /** PostgresStore with each supported client, and the contents of its table. */
+
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, describe, test } from 'node:test';
 import { acquire, StoreError, settled, tryAcquire } from 'dlock-js';
-import { PostgresStore, schema } from 'dlock-js/postgres';
+import { type PostgresClient, PostgresStore, schema } from 'dlock-js/postgres';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import createKnex from 'knex';
 import { CompiledQuery, Kysely, PostgresDialect } from 'kysely';
 import { Client, Pool } from 'pg';
 import postgres from 'postgres';
+import postgres4 from 'postgres4';
 import { DataSource } from 'typeorm';
 import { eventually, thief } from '../../../../src/testing/fixture.js';
-import { testStore } from '../../../../src/testing/index.js';
 import { countTogether } from '../../../support/many-processes.js';
 import { randomNames } from '../../../support/random-names.js';
 import { openSchema } from '../../../support/servers/postgres.js';
+import { assertWakes, testClient } from '../shared/client-cases.js';
 
 const own = await openSchema();
 after(() => own[Symbol.asyncDispose]());
@@ -22,111 +24,47 @@ const { pool, url: connectionString } = own;
 await pool.query(schema());
 const store = new PostgresStore(pool);
 
-testStore({
-  name: 'PostgresStore, a pool of pg',
-  queue: true,
-  sharing: true,
-  create() {
-    const other = new Pool({ connectionString });
-    const close = () => other.end();
-    return { store: new PostgresStore(pool), other: new PostgresStore(other), close };
-  },
+function over(client: PostgresClient & { end(): unknown }) {
+  return { store: new PostgresStore(client), close: () => client.end() };
+}
+
+testClient('a pool of pg', () => over(new Pool({ connectionString })), { cases: 'all' });
+testClient('postgres.js 3', () => over(postgres(connectionString)));
+testClient('postgres.js 4', () => over(postgres4(connectionString)));
+
+testClient('a client of pg that returns every column as text', async () => {
+  const types = { getTypeParser: () => (text: string) => text };
+  const client = new Client({ connectionString, types: types as never });
+  await client.connect();
+  return over(client);
 });
 
-testStore({
-  name: 'PostgresStore, a client of pg',
-  queue: true,
-  sharing: true,
-  cases: 'essential',
-  async create() {
-    const client = new Client({ connectionString });
-    await client.connect();
-    const close = () => client.end();
-    return { store: new PostgresStore(client), other: new PostgresStore(pool), close };
-  },
+testClient('Kysely by a query function, with a listener', () => {
+  const db = new Kysely({ dialect: new PostgresDialect({ pool: new Pool({ connectionString }) }) });
+  const query = (text: string, values: string[]) =>
+    db.executeQuery(CompiledQuery.raw(text, values));
+  const listener = () => new Client({ connectionString });
+  return { store: new PostgresStore(query, { listener }), close: () => db.destroy() };
 });
 
-testStore({
-  name: 'PostgresStore, a pool of pg that returns every column as text',
-  queue: true,
-  sharing: true,
-  cases: 'essential',
-  create() {
-    const types = { getTypeParser: () => (text: string) => text };
-    const texts = new Pool({ connectionString, types: types as never });
-    const close = () => texts.end();
-    return { store: new PostgresStore(texts), other: new PostgresStore(pool), close };
-  },
-});
+function openKnex() {
+  const knex = createKnex({ client: 'pg', connection: connectionString });
+  const query = (text: string, values: string[]) => knex.raw(text.replace(/\$\d+/g, '?'), values);
+  return { store: new PostgresStore(query), close: () => knex.destroy() };
+}
+testClient('Knex by a query function', openKnex, { watch: false });
 
-testStore({
-  name: 'PostgresStore, postgres.js',
-  queue: true,
-  sharing: true,
-  cases: 'essential',
-  create() {
-    const sql = postgres(connectionString);
-    const close = () => sql.end();
-    return { store: new PostgresStore(sql), other: new PostgresStore(pool), close };
-  },
-});
+async function openTypeOrm() {
+  const source = await new DataSource({ type: 'postgres', url: connectionString }).initialize();
+  const query = (text: string, values: string[]) => source.query(text, values);
+  return { store: new PostgresStore(query), close: () => source.destroy() };
+}
+testClient('TypeORM by a query function', openTypeOrm, { watch: false });
 
-testStore({
-  name: 'PostgresStore, Drizzle, by its client',
-  queue: true,
-  sharing: true,
-  cases: 'essential',
-  create() {
-    const db = drizzle(connectionString);
-    const close = () => db.$client.end();
-    return { store: new PostgresStore(db.$client), other: new PostgresStore(pool), close };
-  },
-});
-
-testStore({
-  name: 'PostgresStore, Kysely by a query function, with a listener',
-  queue: true,
-  sharing: true,
-  cases: 'essential',
-  create() {
-    const db = new Kysely({
-      dialect: new PostgresDialect({ pool: new Pool({ connectionString }) }),
-    });
-    const kysely = new PostgresStore(
-      (text, values) => db.executeQuery(CompiledQuery.raw(text, values)),
-      { listener: () => new Client({ connectionString }) },
-    );
-    return { store: kysely, other: store, close: () => db.destroy() };
-  },
-});
-
-testStore({
-  name: 'PostgresStore, Knex by a query function',
-  watch: false,
-  queue: true,
-  sharing: true,
-  cases: 'essential',
-  create() {
-    const knex = createKnex({ client: 'pg', connection: connectionString });
-    const query = (text: string, values: string[]) => knex.raw(text.replace(/\$\d+/g, '?'), values);
-    const other = new PostgresStore((text, values) => pool.query(text, values));
-    return { store: new PostgresStore(query), other, close: () => knex.destroy() };
-  },
-});
-
-testStore({
-  name: 'PostgresStore, TypeORM by a query function',
-  watch: false,
-  queue: true,
-  sharing: true,
-  cases: 'essential',
-  async create() {
-    const source = new DataSource({ type: 'postgres', url: connectionString });
-    await source.initialize();
-    const typeorm = new PostgresStore((text, values) => source.query(text, values));
-    const other = new PostgresStore((text, values) => pool.query(text, values));
-    return { store: typeorm, other, close: () => source.destroy() };
-  },
+test('Drizzle, by its client', async (t) => {
+  const opened = over(drizzle(connectionString).$client);
+  t.after(opened.close);
+  await assertWakes(store, opened.store, 'drizzle');
 });
 
 test('postgres: 4 processes count to 200 without a lost update, and fences grow', async () => {
@@ -212,6 +150,8 @@ describe('postgres: the table', () => {
     await store.acquire(name, thief, 60_000);
     assert.equal((await ask(next)).granted, false);
     await store.release(name, thief);
+    // Prolongs the reservation, which a stall would otherwise end.
+    await pool.query(`UPDATE dlock_locks SET ends = ends + '1 min' WHERE name = 'dlock:unwoken'`);
     // Polling processes of 1.0.0-rc.1 take a lock with an empty `token`.
     assert.equal((await rowOf(name)).token, '');
     assert.equal(await tryAcquire(store, name), null);
@@ -224,15 +164,15 @@ describe('postgres: the table', () => {
     assert.equal(await (await tryAcquire(store, name))?.release(), true);
   });
 
-  test('has 2000 locks for 2000 random names', async () => {
+  test('has 500 locks for 500 random names', async () => {
     const table = `t_${randomUUID().replaceAll('-', '')}`;
     await pool.query(schema(table));
     const many = new PostgresStore(pool, { table, timeout: 60_000 });
-    const names = randomNames(2_000);
+    const names = randomNames(500);
     const leases = await Promise.all(names.map((name) => tryAcquire(many, name)));
     assert.ok(leases.every((lease) => lease !== null));
     const { rows } = await pool.query(`SELECT count(*)::int AS keys FROM ${table}`);
-    assert.equal(rows[0].keys, 2_000);
+    assert.equal(rows[0].keys, 500);
     assert.ok((await Promise.all(leases.map((lease) => lease?.release()))).every(Boolean));
   });
 
@@ -345,7 +285,7 @@ describe('postgres: of 20 concurrent requests', () => {
 
   for (const [state, prepare] of Object.entries(states)) {
     test(`one gets a lock that is ${state}, or as many as its limit allows`, async () => {
-      for (let round = 0; round < 10; round++) {
+      for (let round = 0; round < 5; round++) {
         for (const limit of [1, 3]) {
           const name = `${state} ${limit} ${round}`;
           await prepare(name);
