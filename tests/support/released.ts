@@ -14,12 +14,13 @@ const commit = 'b9411dd';
 
 export type Version = typeof today & {
   FileStore: typeof FileStore;
-  MemcacheStore: typeof MemcacheStore;
   RedisStore: typeof RedisStore;
 };
 
 /** Undefined if the git history does not contain it. */
-export async function loadReleased(): Promise<Version | undefined> {
+export async function loadReleased(): Promise<
+  (Version & { MemcacheStore: typeof MemcacheStore }) | undefined
+> {
   const git = (...args: string[]) => execa('git', args, { cwd: root, reject: false });
   if ((await git('cat-file', '-e', `${commit}^{commit}`)).failed) return undefined;
   const folder = temporaryDirectory();
