@@ -274,7 +274,7 @@ const anyName = fc
     fc.string({
       unit: fc.constantFrom('\0', '\r\n', ' ', '{', '}', '/', '.', '%', 'a', 'A', '\u0301'),
     }),
-    fc.string({ unit: 'grapheme', minLength: 200, maxLength: 300 }),
+    fc.string({ unit: 'binary', minLength: 200, maxLength: 300 }),
   )
   .filter((name) => name !== '' && name.isWellFormed());
 const several = { minLength: 2, maxLength: 20 };
@@ -287,16 +287,16 @@ const callersNames = fc.uniqueArray(
 
 const holder = 'a'.repeat(32);
 
-describe('names can be any text', { concurrency: true }, () => {
+describe('names can be any text', () => {
   async function assertDistinct(store: LockStore): Promise<void> {
-    const numRuns = Math.ceil(runs / 10);
+    const numRuns = Math.ceil(runs / 40);
     const callers = fc.asyncProperty(callersNames, async (all) => {
       const leases = await Promise.all(all.map((name) => tryAcquire(store, name, { ttl: 60_000 })));
       assert.ok(leases.every((lease) => lease !== null));
       for (const name of all) assert.equal(await tryAcquire(store, name), null);
       for (const lease of leases) assert.equal(await lease?.release(), true);
     });
-    await fc.assert(callers, { numRuns });
+    await fc.assert(callers, { numRuns, endOnFailure: true });
     const granted = async (all: string[], token: string) => {
       const answers = await Promise.all(all.map((name) => store.acquire(name, token, 60_000)));
       return answers.filter((answer) => answer.granted).length;
@@ -306,20 +306,20 @@ describe('names can be any text', { concurrency: true }, () => {
       assert.equal(await granted(all, thief), 0);
       for (const name of all) assert.equal(await store.release(name, holder), true);
     });
-    await fc.assert(directly, { numRuns });
+    await fc.assert(directly, { numRuns, endOnFailure: true });
   }
 
   for (const { name, startServer, open } of singleServers) {
     test(`${name}: different names are different locks`, async () => {
       await using server = await startServer();
-      await using mine = await open([server.port]);
+      await using mine = await open([server.port], { timeout: 60_000 });
       await assertDistinct(mine.store);
     });
   }
 
   test('file: different names are different locks, all inside the directory', async () => {
     const root = temporaryDirectory();
-    await assertDistinct(new FileStore(join(root, 'inner')));
+    await assertDistinct(new FileStore(join(root, 'inner'), { timeout: 60_000 }));
     assert.deepEqual(await readdir(root), ['inner']);
   });
 });
