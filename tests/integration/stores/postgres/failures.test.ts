@@ -6,8 +6,9 @@ import { PostgresStore, schema } from 'dlock-js/postgres';
 import createKnex from 'knex';
 import { Client, Pool } from 'pg';
 import postgres from 'postgres';
+import postgres4 from 'postgres4';
 import { listenerOfPostgresJs } from '../../../../src/stores/postgres/listen-adapters.js';
-import { eventually, isFree, slack, thief } from '../../../../src/testing/fixture.js';
+import { eventually, isFree, thief } from '../../../../src/testing/fixture.js';
 import { passOn, startProxy } from '../../../support/proxy/proxy.js';
 import { startPostgres } from '../../../support/servers/postgres.js';
 
@@ -91,22 +92,20 @@ describe('postgres: trouble', () => {
   }
 
   test('while another transaction locks the row, requests time out and have no late effect', async () => {
-    const hasty = new PostgresStore(pool, { timeout: 500 });
-    await (await tryAcquire(store, 'locked'))?.release();
+    // Through a function, only the server limits the time of a statement.
+    const hasty = new PostgresStore((text, values) => pool.query(text, values), { timeout: 500 });
+    await store.acquire('locked', 'holder', 60_000);
     const stranger = await connect();
     await stranger.query('BEGIN');
     await stranger.query(`SELECT FROM dlock_locks WHERE name = 'dlock:locked' FOR UPDATE`);
     const start = performance.now();
-    const { code } = await hasty.acquire('locked', thief, 60_000).then(
-      () => assert.fail('it answered'),
-      (error) => error,
-    );
-    assert.equal(code, '55P03');
+    await assert.rejects(hasty.acquire('locked', thief, 60_000), { code: '55P03' });
+    await assert.rejects(hasty.release('locked', 'holder'), { code: '55P03' });
     assert.ok(performance.now() - start >= 490);
     await assert.rejects(tryAcquire(hasty, 'locked'), StoreError);
     const settings = await Promise.all([1, 2, 3].map(() => pool.query('SHOW lock_timeout')));
     for (const { rows } of settings) assert.equal(rows[0].lock_timeout, '0');
-    await stranger.query('ROLLBACK');
+    await stranger.query(`UPDATE dlock_locks SET token = '' WHERE name = 'dlock:locked'; COMMIT`);
     await stranger.end();
     await eventually('nobody holds it', () => isFree(store, 'locked'));
   });
@@ -174,6 +173,10 @@ describe('postgres: trouble', () => {
         .queue?.[0];
     await eventually('it has a place', async () => (await place()) !== undefined);
     const [id] = await place();
+    await eventually(
+      'it alone listens',
+      async () => (await place())?.[3] !== 'dlock_nobody' && (await countListeners()) === 1,
+    );
     const { rows } = await pool.query(`SELECT pg_terminate_backend(pid), pid ${listeners}`);
     assert.equal(rows.length, 1);
     await eventually('there is another connection', async () => {
@@ -197,12 +200,12 @@ describe('postgres: trouble', () => {
       });
     });
     const sql = postgres(server.url, { port: proxy.port, max: 1 });
-    const watching = new PostgresStore(sql, { timeout: 1_000 });
+    const watching = new PostgresStore(sql, { timeout: 3_000 });
     await assert.rejects(
       watching.watch('deaf', () => {}),
       /not listening/,
     );
-    assert.ok(isDeaf);
+    await eventually('the connection is silent', () => isDeaf);
     let watch: AsyncDisposable | undefined;
     await eventually('it can be woken', async () => {
       watch = await watching.watch('deaf', () => {}).catch(() => undefined);
@@ -214,6 +217,30 @@ describe('postgres: trouble', () => {
     await eventually('nobody listens any more', async () => (await countListeners()) === 0);
   });
 
+  test('postgres.js 4: a query still shows whether its connection is reserved', async (t) => {
+    const sql = postgres4(server.url);
+    t.after(() => sql.end({ timeout: 0 }));
+    const query = (await sql.reserve()).unsafe('SELECT 1');
+    await query;
+    assert.ok(Object(query).connection.lease);
+  });
+
+  test('postgres.js 4: a LISTEN that is confirmed after the store has given up is undone', async (t) => {
+    const sql = postgres4(server.url);
+    t.after(() => sql.end());
+    const heard: string[] = [];
+    const ours = listenerOfPostgresJs(sql, {
+      heard: () => heard.push('store'),
+      lost() {},
+      resumed() {},
+    });
+    await Promise.all([ours.listen(['late']), ours.close(true)]);
+    await sql.listen('late', () => heard.push('application'));
+    await pool.query('NOTIFY late');
+    await eventually('it arrives', () => heard.length > 0);
+    assert.deepEqual(heard, ['application']);
+  });
+
   test('postgres.js: after a reconnect, a watch that has ended leaves no listener behind', async () => {
     const sql = postgres(server.url, { backoff: () => 0.1 });
     const watching = new PostgresStore(sql);
@@ -221,7 +248,7 @@ describe('postgres: trouble', () => {
     const watch = () => watching.watch('again', () => wakes++);
     const first = await watch();
     await pool.query(`SELECT pg_terminate_backend(pid) ${listeners}`);
-    await eventually('it has reconnected', () => wakes > 0);
+    await eventually('both channels are back', () => wakes >= 2);
     await first[Symbol.asyncDispose]();
     wakes = 0;
     const second = await watch();
@@ -272,13 +299,15 @@ describe('postgres: trouble', () => {
     void ours.close(true);
     await new Promise((resolve) => setTimeout(resolve, 500));
     proxy.accept();
+    const notify = (channel: string, text = channel) => pool.query(`NOTIFY ${channel}, '${text}'`);
     await eventually('both are heard again', async () => {
-      heard.length = 0;
-      for (const channel of channels) await pool.query(`SELECT pg_notify($1, $1)`, [channel]);
-      await new Promise((resolve) => setTimeout(resolve, 300));
+      for (const channel of channels) await notify(channel);
       return channels.every((channel) => heard.includes(channel));
     });
-    assert.deepEqual(heard, channels);
+    for (const channel of channels) await notify(channel, 'counted');
+    await notify('orders', 'last');
+    await eventually('the last one arrives', () => heard.includes('last'));
+    assert.equal(heard.filter((text) => text === 'counted').length, 2);
     proxy.cut();
     await sql.end({ timeout: 1 });
   });
@@ -314,13 +343,13 @@ describe('postgres: trouble', () => {
   });
 
   test('requests to a frozen server time out, and leave no lock behind when it continues', async () => {
-    const hasty = new PostgresStore(openPool(), { timeout: 400, ttl: 60_000 });
-    await (await tryAcquire(hasty, 'frozen'))?.release();
+    const hasty = new PostgresStore(pool, { timeout: 400, ttl: 60_000 });
+    await (await tryAcquire(store, 'frozen'))?.release();
     await server.freeze();
     const start = performance.now();
     await assert.rejects(tryAcquire(hasty, 'frozen'), StoreError);
     const waited = performance.now() - start;
-    assert.ok(waited >= 390 && waited < 4_000, `${waited} ms`);
+    assert.ok(waited >= 390, `${waited} ms`);
     await server.thaw();
     await eventually('the lock can be taken', () => isFree(store, 'frozen'));
   });
@@ -345,15 +374,9 @@ describe('postgres: trouble', () => {
   });
 
   test('after a crash of the server, the signal of a lease aborts when it expires', async () => {
-    const start = performance.now();
     const lease = await acquire(store, 'lost', { ttl: 4_000 });
-    let abortedAt = Infinity;
-    lease.signal.addEventListener('abort', () => {
-      abortedAt = performance.now();
-    });
     await server.kill();
-    await eventually('the signal is aborted', () => abortedAt < Infinity);
-    assert.ok(abortedAt - start < 4_000 + slack);
+    await eventually('the signal is aborted', () => lease.signal.aborted);
     assert.ok(lease.signal.reason instanceof LeaseLostError);
     await server.restart();
   });

@@ -23,7 +23,7 @@ describe('postgres: the queue', { concurrency: 3 }, () => {
 
   testInTurn(() => ({ store, url, waiting }));
 
-  test('while a lock is promised to one reader, other readers can share it', async () => {
+  test('while a lock is reserved for one reader, other readers can share it', async () => {
     const name = 'readers next';
     await using _watch = await store.watch(name, () => {});
     await store.acquire(name, thief, 600_000);

@@ -32,7 +32,7 @@ testStore({
 
 describe('the client of a PostgresStore', () => {
   const wrong: Record<string, unknown> = {
-    'a URL': 'postgres://localhost',
+    'a URL': 'postgres://127.0.0.1',
     'an object that only has `query`': { query: () => {} },
     'a client of redis': createClient(),
     'an instance of Knex': createKnex({ client: 'pg' }),
@@ -78,21 +78,13 @@ describe('the client of a PostgresStore', () => {
   test('must return rows: the error says so', async () => {
     const store = new PostgresStore(async () => ({ result: [] }) as never);
     await assert.rejects(store.acquire('a', 't', 1_000), {
-      message: /^the query returned no rows but \[object Object\]: it must resolve to the rows/,
+      message:
+        /^the query returned no rows but an object with "result": it must resolve to the rows/,
     });
   });
 
   test('causes an error if it returns unexpected results, neither a grant nor a refusal', async () => {
-    const answers: unknown[] = [
-      undefined,
-      1,
-      {},
-      [1],
-      [],
-      [{}],
-      [{ token: 't', fence: 'x', life: 1 }],
-    ];
-    for (const answer of answers) {
+    for (const answer of [undefined, 1, {}, [1], [], [{}], [{ token: 't', fence: 'x', life: 1 }]]) {
       const store = new PostgresStore(async () => answer as never);
       await assert.rejects(store.acquire('a', 't', 1_000), TypeError, JSON.stringify(answer));
       await assert.rejects(store.extend('a', 't', 1_000), TypeError, JSON.stringify(answer));

@@ -1,4 +1,5 @@
 /** PostgresStore behind PgBouncer, which may use another connection for each transaction. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
@@ -6,10 +7,11 @@ import { acquire } from 'dlock-js';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Client, Pool } from 'pg';
 import postgres from 'postgres';
-import { eventually, thief } from '../../../../src/testing/fixture.js';
+import { thief } from '../../../../src/testing/fixture.js';
 import { startPgBouncer } from '../../../support/servers/pgbouncer.js';
 import { startPostgres } from '../../../support/servers/postgres.js';
 import { ended, startWorker } from '../../../support/workers.js';
+import { assertWakes } from '../shared/client-cases.js';
 import { assertEven, runAll, startTaker } from '../shared/turn-taker.js';
 
 interface Section {
@@ -60,17 +62,11 @@ describe('postgres behind PgBouncer, in transaction mode', () => {
   });
 
   test('if notifications do not arrive, `watch` fails, and waiting processes poll', async () => {
-    const store = new PostgresStore(pool, { timeout: 1_000 });
-    await assert.rejects(
-      store.watch('deaf', () => {}),
-      /no notification arrives/,
-    );
-    const start = performance.now();
-    await assert.rejects(
-      store.watch('deaf', () => {}),
-      /no notification arrives/,
-    );
-    assert.ok(performance.now() - start < 500, 'the store does not try again at once');
+    const store = new PostgresStore(pool, { timeout: 4_000 });
+    const failure = () => store.watch('deaf', () => {}).catch((error) => error);
+    const first = await failure();
+    assert.equal(await failure(), first, 'the store does not try again at once');
+    assert.match(first.message, /no notification arrives/);
     await direct.acquire('deaf', thief, 60_000);
     const attempt = await store.acquire('deaf', '1'.repeat(32), 60_000, 5_000);
     assert.ok(!attempt.granted && attempt.placeFor && attempt.ahead === 0, 'it still has a place');
@@ -82,25 +78,14 @@ describe('postgres behind PgBouncer, in transaction mode', () => {
 
   test('processes that poll get the lock as often as those that receive notifications', async () => {
     const urls = [bouncer.url, server.url, bouncer.url, server.url, bouncer.url, server.url];
-    const takers = await Promise.all(urls.map((url) => startTaker('', url, 'mixed', 20, 6_000)));
+    const takers = await Promise.all(urls.map((url) => startTaker('', url, 'mixed', 20, 0)));
     assertEven(await runAll(takers));
   });
 
   test('with a `listener` that connects directly, the store receives notifications', async () => {
     const listener = () => new Client({ connectionString: server.url });
     const store = new PostgresStore(pool, { listener });
-    await direct.acquire('direct', thief, 60_000);
-    let wakes = 0;
-    const watch = await store.watch('direct', () => {
-      wakes += 1;
-    });
-    const attempt = await store.acquire('direct', '1'.repeat(32), 60_000, 5_000);
-    assert.ok(!attempt.granted && attempt.placeFor === 5_000, JSON.stringify(attempt));
-    await direct.release('direct', thief);
-    await eventually('it is woken', () => wakes > 0);
-    assert.equal((await store.acquire('direct', '1'.repeat(32), 60_000, 5_000)).granted, true);
-    assert.equal(await store.release('direct', '1'.repeat(32)), true);
-    await watch[Symbol.asyncDispose]();
+    await assertWakes(direct, store, 'direct');
   });
 
   test('postgres.js: thirty locks can be acquired, extended and released at once', async () => {

@@ -1,19 +1,18 @@
 /** IoredisStore on real servers, with ioredis 6. */
+
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import { acquire, locked, StoreError, tryAcquire } from 'dlock-js';
 import { IoredisStore } from 'dlock-js/ioredis';
-import { RedisStore } from 'dlock-js/redis';
 import { Cluster, Redis, type RedisOptions } from 'ioredis';
-import { createClient } from 'redis';
 import { eventually, isFree, thief } from '../../../../src/testing/fixture.js';
-import { testStore } from '../../../../src/testing/index.js';
 import { scriptCallsIn } from '../../../support/commandstats.js';
 import { startFaultyProxy } from '../../../support/proxy/faulty.js';
 import { resp } from '../../../support/proxy/resp.js';
 import { documentedRights } from '../../../support/rights.js';
 import { type OwnServer, sharedRedis, startRedis } from '../../../support/servers.js';
+import { assertWakes, testClient } from '../shared/client-cases.js';
 
 const url = await sharedRedis();
 
@@ -30,42 +29,13 @@ function connect(to = url, options: Options = {}) {
   });
 }
 
-testStore({
-  name: 'IoredisStore, ioredis 6',
-  queue: true,
-  sharing: true,
-  create() {
-    const [one, two] = [new Redis(url), new Redis(url)];
-    const close = () => {
-      one.disconnect();
-      two.disconnect();
-    };
-    return { store: new IoredisStore(one), other: new IoredisStore(two), close };
-  },
-});
+function open() {
+  const client = connect();
+  return { store: new IoredisStore(client), close: () => client.disconnect() };
+}
+testClient('IoredisStore, ioredis 6', open, { cases: 'all' });
 
 describe('ioredis: keys and clients', () => {
-  test('stores with ioredis and node-redis exclude and wake each other', async () => {
-    await using ours = connect();
-    const theirs = await createClient({ url }).connect();
-    after(() => theirs.destroy());
-    const [store, other] = [new IoredisStore(ours), new RedisStore(theirs)];
-    for (const [holder, waiter] of [
-      [store, other],
-      [other, store],
-    ] as const) {
-      const first = await acquire(holder, 'both');
-      assert.equal(await tryAcquire(waiter, 'both'), null);
-      const waiting = acquire(waiter, 'both');
-      await eventually('it subscribes', async () => {
-        return (await ours.pubsub('CHANNELS', 'dlock:both')).length === 1;
-      });
-      assert.equal(await first.release(), true);
-      await using second = await waiting;
-      assert.ok(Number(second.fence) > Number(first.fence));
-    }
-  });
-
   test('the database and the key prefix of the client apply to the lock and its fence', async () => {
     await using client = connect(url, { db: 4, keyPrefix: 'tenant:' });
     await using reader = connect(url, { db: 4 });
@@ -79,14 +49,7 @@ describe('ioredis: keys and clients', () => {
   test('a waiting process is woken despite a key prefix', async () => {
     await using client = connect(url, { keyPrefix: 'tenant:' });
     await using other = connect(url, { keyPrefix: 'tenant:' });
-    const store = new IoredisStore(client);
-    await store.acquire('woken', thief, 60_000);
-    const waiting = acquire(new IoredisStore(other), 'woken');
-    await eventually('it subscribes', async () => {
-      return (await client.pubsub('CHANNELS', 'dlock:woken')).length === 1;
-    });
-    await store.release('woken', thief);
-    assert.equal(await (await waiting).release(), true);
+    await assertWakes(new IoredisStore(client), new IoredisStore(other), 'woken');
   });
 
   test('locks that are released together are published without the key prefix', async () => {
@@ -109,6 +72,14 @@ describe('ioredis: keys and clients', () => {
     const error = await tryAcquire(new IoredisStore(client), 'a list').catch((error) => error);
     assert.match(error.message, /WRONGTYPE/);
     assert.doesNotMatch(inspect(error, { depth: 9 }), /\b[0-9a-f]{32}\b/);
+  });
+
+  test('the socket of the client buffers the requests of one tick', async () => {
+    await using client = connect();
+    await client.ping();
+    const attempt = new IoredisStore(client).acquire('corked', thief, 1_000);
+    assert.equal(client.stream.writableCorked, 1);
+    await attempt;
   });
 
   test('a client with automatic pipelining works', async () => {
@@ -160,7 +131,7 @@ function setTheScene(): { server: OwnServer & { url: string }; admin: Redis } {
   const scene = {} as ReturnType<typeof setTheScene>;
   before(async () => {
     scene.server = await startRedis();
-    scene.admin = new Redis(scene.server.url);
+    scene.admin = connect(scene.server.url);
   });
   after(async () => {
     scene.admin.disconnect();
@@ -250,11 +221,6 @@ describe('ioredis: waking waiting processes', () => {
     String(await scene.admin.call('CLIENT', 'LIST'))
       .trim()
       .split('\n').length;
-  /** The id of the connection that has subscribed to a lock and to the messages for its process. */
-  const subscriber = async () =>
-    /^id=(\d+) .* sub=2 /m.exec(
-      String(await scene.admin.call('CLIENT', 'LIST', 'TYPE', 'pubsub')),
-    )?.[1];
 
   for (const options of [
     {},
@@ -266,52 +232,29 @@ describe('ioredis: waking waiting processes', () => {
       await using client = connect(scene.server.url, options);
       if (options.lazyConnect) await client.connect();
       await eventually('it is connected', () => client.status === 'ready');
-      const before = await connections();
-      const other = new IoredisStore(scene.admin);
-      await other.acquire('killed', thief, 60_000);
-      const waiting = acquire(new IoredisStore(client), 'killed');
-      await eventually('it subscribes', async () => (await subscriber()) !== undefined);
-      const first = await subscriber();
+      const store = new IoredisStore(client);
+      let wakes = 0;
+      const watch = await store.watch('killed', () => wakes++);
       await scene.admin.call('CLIENT', 'KILL', 'TYPE', 'pubsub');
-      await eventually('it subscribes again', async () => {
-        const second = await subscriber();
-        return second !== undefined && second !== first;
-      });
-      await other.release('killed', thief);
-      const start = performance.now();
-      assert.equal(await (await waiting).release(), true);
-      assert.ok(performance.now() - start < 2_000);
-      await eventually('the connection is closed', async () => (await connections()) === before);
+      await eventually('it is woken, since it may have missed a release', () => wakes > 0);
+      await assertWakes(new IoredisStore(scene.admin), store, 'killed');
+      await watch[Symbol.asyncDispose]();
+      await eventually('the connection is closed', async () => (await connections()) === 2);
     });
   }
-
-  test('a lock that is released while the subscriber is disconnected is noticed once it is connected again', async () => {
-    await using client = connect(scene.server.url);
-    const other = new IoredisStore(scene.admin);
-    await other.acquire('missed', thief, 60_000);
-    const waiting = acquire(new IoredisStore(client), 'missed');
-    await eventually('it subscribes', async () => (await subscriber()) !== undefined);
-    await scene.admin.call('CLIENT', 'KILL', 'TYPE', 'pubsub');
-    await other.release('missed', thief);
-    const start = performance.now();
-    assert.equal(await (await waiting).release(), true);
-    assert.ok(performance.now() - start < 2_000);
-  });
 
   test('if no subscriber can connect, the wait still ends in time', async () => {
     await using client = connect(scene.server.url);
     await client.ping();
-    await eventually('nobody waits any more', async () => (await subscriber()) === undefined);
-    const before = await connections();
     const other = new IoredisStore(scene.admin);
     await other.acquire('refused', thief, 60_000);
     await scene.admin.config('SET', 'requirepass', 'secret');
-    const store = new IoredisStore(client, { timeout: 500 });
+    const store = new IoredisStore(client);
     await assert.rejects(acquire(store, 'refused', { wait: 1_200 }), { code: 'ERR_DLOCK_TIMEOUT' });
     await scene.admin.config('SET', 'requirepass', '');
     await eventually(
       'the client has stopped reconnecting',
-      async () => (await connections()) === before,
+      async () => (await connections()) === 2,
     );
   });
 });

@@ -4,37 +4,14 @@
  * version with scripts that imitate this.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { type RedisClient, RedisStore } from 'dlock-js/redis';
-import { execa } from 'execa';
 import { createClient } from 'redis';
 import { redis } from '../../../support/servers/kinds.js';
-import { startProcess, works } from '../../../support/servers/processes.js';
+import { startProcess } from '../../../support/servers/processes.js';
 import { sharedRedis } from '../../../support/servers.js';
 
 const variable = 'DLOCK_TEST_REDIS_724_PROGRAM';
-
-/**
- * Returns the path of a `redis-server` 7.2.4: the one that the environment names, or else one from conda-forge, which
- * is installed in `node_modules/.cache`. Undefined if neither is available.
- */
-async function findRedis724(): Promise<string | undefined> {
-  const named = process.env[variable];
-  if (named) return named;
-  if (!(await works(['micromamba', '--version']))) return undefined;
-  const cache = fileURLToPath(new URL('../../../../node_modules/.cache/', import.meta.url));
-  mkdirSync(cache, { recursive: true });
-  const folder = join(cache, 'redis-7.2.4');
-  const program = join(folder, 'bin/redis-server');
-  if (await works([program, '--version'])) return program;
-  const channel = ['--override-channels', '--channel', 'conda-forge'];
-  const create = ['create', '--yes', '--quiet', '--prefix', folder, ...channel];
-  await execa('micromamba', [...create, 'redis-server=7.2.4'], { stdin: 'ignore' });
-  return program;
-}
 
 /** Formats a number as such a server does: with all digits, unless it ends with more than seven zeros. */
 const writing = `
@@ -79,11 +56,7 @@ function beginningWith(text: string, client: Client): RedisClient {
   return { eval: evaluate, evalSha, duplicate, EVAL: evaluate, connect: evalSha, isReady: true };
 }
 
-const [one, two, three] = ['1', '2', '3'].map((digit) => digit.repeat(32)) as [
-  string,
-  string,
-  string,
-];
+const [one, two, three] = ['1'.repeat(32), '2'.repeat(32), '3'.repeat(32)];
 
 /** Tests all times that the scripts compute, with values that such a server formats with an exponent. */
 function testLives(client: Client, ofStore: RedisClient = client): void {
@@ -98,8 +71,8 @@ function testLives(client: Client, ofStore: RedisClient = client): void {
       assert.equal((await store.acquireShared(lock, one, life, 2)).granted, true);
       isNear(await lifeOf(lock), life);
       assert.equal((await store.acquire(lock, three, 1_000)).granted, false);
-      assert.equal((await store.acquireShared(lock, two, 1_000, 2)).granted, true);
-      assert.equal(await store.extend(lock, one, 2_000), true);
+      assert.equal((await store.acquireShared(lock, two, 60_000, 2)).granted, true);
+      assert.equal(await store.extend(lock, one, 60_000), true);
       assert.equal(await store.extend(lock, two, life), true);
       isNear(await lifeOf(lock), life);
       assert.equal(await store.release(lock, one), true);
@@ -170,11 +143,11 @@ test('a script that fails half-way leaves no holder of a shared lock that others
   assert.ok(failures > 5, `${failures} failures`);
 });
 
-const program = await findRedis724();
+const program = process.env[variable];
 const server = program ? await startProcess({ ...redis, program }, []) : undefined;
 after(() => server?.stop());
 const client = server && (await connect(`redis://127.0.0.1:${server.port}`));
-const reason = `there is no Redis 7.2.4: install micromamba, or set ${variable} to its redis-server`;
+const reason = `there is no Redis 7.2.4: set ${variable} to its redis-server`;
 describe('Redis 7.2.4', { skip: client ? false : reason }, () => {
   if (!client) return;
   testLives(client);

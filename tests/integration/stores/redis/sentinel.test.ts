@@ -1,4 +1,5 @@
 /** RedisStore and IoredisStore behind Sentinel: a master, two replicas, three sentinels. */
+
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -6,11 +7,11 @@ import { tryAcquire } from 'dlock-js';
 import { RedisStore } from 'dlock-js/redis';
 import { BasicPooledClientSideCache, createSentinel, RESP_TYPES } from 'redis';
 import { createSentinel as createSentinel5 } from 'redis5';
-import { eventually, isFree, thief } from '../../../../src/testing/fixture.js';
-import { testStore } from '../../../../src/testing/index.js';
+import { eventually, isFree } from '../../../../src/testing/fixture.js';
 import { openIoredis, openNodeRedis } from '../../../support/sentinel-clients.js';
 import { ask } from '../../../support/servers/ports.js';
 import { startSentinelGroup } from '../../../support/servers/sentinel.js';
+import { assertWakes, testClient } from '../shared/client-cases.js';
 
 const group = await startSentinelGroup();
 after(() => group.stop());
@@ -20,22 +21,7 @@ const clients = {
   'IoredisStore, sentinels of ioredis 6': openIoredis,
 };
 
-for (const [name, open] of Object.entries(clients)) {
-  testStore({
-    name,
-    cases: 'essential',
-    queue: true,
-    sharing: true,
-    async create() {
-      const [one, two] = [await open(group), await open(group)];
-      const close = async () => {
-        await one.close();
-        await two.close();
-      };
-      return { store: one.store, other: two.store, close };
-    },
-  });
-}
+for (const [name, open] of Object.entries(clients)) testClient(name, () => open(group));
 
 const creators = { 'node-redis 6': createSentinel, 'node-redis 5': createSentinel5 };
 
@@ -51,16 +37,8 @@ for (const [version, create] of Object.entries(creators)) {
     t.after(() => client.destroy());
     assert.equal(typeof (await client.incr('counter')), 'string');
     const store = new RedisStore(client);
-    await using lease = await tryAcquire(store, 'strings');
-    assert.ok(Number.isSafeInteger(lease?.fence));
-    assert.equal(await tryAcquire(store, 'strings'), null);
-    await lease?.extend();
-    assert.equal(await lease?.release(), true);
-    assert.equal(
-      typeof (await client.incr('counter')),
-      'string',
-      'the settings of the client are unchanged',
-    );
+    await assertWakes(store, store, 'strings');
+    assert.equal(typeof (await client.incr('counter')), 'string', 'the setting is unchanged');
   });
 }
 
@@ -81,15 +59,7 @@ test('watching a lock does not clear the client-side cache of a sentinel client'
   await client.set('cached', 'value');
   assert.equal(await client.get('cached'), 'value');
   assert.equal(clientSideCache.size(), 1);
-  const store = new RedisStore(client);
-  await holder.acquire('cached', thief, 60_000);
-  const wakes = { count: 0 };
-  const watch = await store.watch('cached', () => {
-    wakes.count += 1;
-  });
-  await holder.release('cached', thief);
-  await eventually('the watcher is woken', () => wakes.count === 1);
-  await watch[Symbol.asyncDispose]();
+  await assertWakes(holder, new RedisStore(client), 'cached');
   await delay(200);
   assert.equal(clientSideCache.size(), 1);
   assert.equal(await client.get('cached'), 'value');
@@ -106,7 +76,9 @@ test('after a failover, leases can be renewed and locks can be taken', async (t)
   );
   const before = await group.master();
   const [sentinel] = group.sentinels;
-  assert.match(`${await ask(Number(sentinel?.port), `SENTINEL FAILOVER ${group.name}`)}`, /OK/);
+  // Sentinel refuses until it knows a replica that is up to date.
+  const failOver = () => ask(Number(sentinel?.port), `SENTINEL FAILOVER ${group.name}`);
+  await eventually('the failover begins', async () => /OK/.test(`${await failOver()}`));
   await eventually(
     'another server is the master',
     async () => (await group.master()) !== before,

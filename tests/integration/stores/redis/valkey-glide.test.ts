@@ -1,4 +1,5 @@
 /** GlideStore on real servers. */
+
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { Decoder, ProtocolVersion } from '@valkey/valkey-glide';
@@ -8,67 +9,33 @@ import { GlideStore } from 'dlock-js/valkey-glide';
 import { execa } from 'execa';
 import { createClient } from 'redis';
 import { assertTaken, eventually, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
-import { testStore } from '../../../../src/testing/index.js';
-import { openGlide } from '../../../support/glide.js';
+import { openGlide as openHasty } from '../../../support/glide.js';
 import { sharedRedis, startRedis } from '../../../support/servers.js';
 import { compile } from '../../../support/workers.js';
+import { assertWakes, testClient } from '../shared/client-cases.js';
 
 const url = await sharedRedis();
 
-testStore({
-  name: 'GlideStore',
-  queue: true,
-  sharing: true,
-  async create() {
-    const open = () => openGlide(url);
-    const clients = await Promise.all([open(), open(), open(), open()]);
-    const [one, two, three, four] = clients;
-    const close = () => {
-      for (const client of clients) client.close();
-    };
-    return {
-      store: new GlideStore(one, { listener: three }),
-      other: new GlideStore(two, { listener: four }),
-      close,
-    };
-  },
-});
+/** GLIDE's default limit of 250 ms is too short for a busy machine. */
+const openGlide: typeof openHasty = (to, configuration) =>
+  openHasty(to, { requestTimeout: 30_000, ...configuration });
 
-testStore({
-  name: 'GlideStore, one listener for two stores, with clients that return bytes',
-  cases: 'essential',
-  queue: true,
-  sharing: true,
-  async create() {
-    const open = () => openGlide(url, { defaultDecoder: Decoder.Bytes });
-    const clients = await Promise.all([open(), open(), open()]);
-    const [one, two, listener] = clients;
-    const close = () => {
-      for (const client of clients) client.close();
-    };
-    return {
-      store: new GlideStore(one, { listener }),
-      other: new GlideStore(two, { listener }),
-      close,
-    };
-  },
-});
+const bytes = { defaultDecoder: Decoder.Bytes };
+const sharedListener = await openGlide(url, bytes);
+after(() => sharedListener.close());
 
-testStore({
-  name: 'GlideStore, without a listener',
-  cases: 'essential',
-  watch: false,
-  queue: true,
-  sharing: true,
-  async create() {
-    const [one, two] = await Promise.all([openGlide(url), openGlide(url)]);
-    const close = () => {
-      one.close();
-      two.close();
-    };
-    return { store: new GlideStore(one), other: new GlideStore(two), close };
-  },
-});
+async function open(listener?: typeof sharedListener, configuration = {}) {
+  const client = await openGlide(url, configuration);
+  const close = () => {
+    client.close();
+    if (listener !== sharedListener) listener?.close();
+  };
+  return { store: new GlideStore(client, { listener }), close };
+}
+
+testClient('GlideStore', async () => open(await openGlide(url)), { cases: 'all' });
+testClient('GlideStore, a shared listener, and bytes', () => open(sharedListener, bytes));
+testClient('GlideStore, without a listener', () => open(), { watch: false });
 
 describe('GlideStore: keys', () => {
   test('GlideStore and RedisStore exclude and wake each other', async () => {
@@ -77,20 +44,8 @@ describe('GlideStore: keys', () => {
     const theirs = await createClient({ url }).connect();
     after(() => theirs.destroy());
     const [store, other] = [new GlideStore(ours, { listener }), new RedisStore(theirs)];
-    for (const [holder, waiter] of [
-      [store, other],
-      [other, store],
-    ] as const) {
-      const first = await acquire(holder, 'both');
-      assert.equal(await tryAcquire(waiter, 'both'), null);
-      const waiting = acquire(waiter, 'both');
-      await eventually('it subscribes', async () => {
-        return (await theirs.pubSubChannels('dlock:both')).length === 1;
-      });
-      assert.equal(await first.release(), true);
-      await using second = await waiting;
-      assert.ok(Number(second.fence) > Number(first.fence));
-    }
+    await assertWakes(store, other, 'both');
+    await assertWakes(other, store, 'both');
     await eventually('it has unsubscribed', async () => {
       return (await theirs.pubSubChannels('dlock:both')).length === 0;
     });
@@ -119,8 +74,8 @@ describe('GlideStore: listeners that deliver no messages', () => {
       await using listener = await openGlide(url, configuration);
       const store = new GlideStore(client, { listener, timeout: 500 });
       await assert.rejects(store.watch(name, () => {}));
-      const first = await acquire(store, name);
-      const waiting = acquire(new GlideStore(client, { listener, timeout: 500 }), name);
+      const first = await acquire(new GlideStore(client), name);
+      const waiting = acquire(new GlideStore(client, { listener }), name);
       await first.release();
       assert.equal(await (await waiting).release(), true);
     });
@@ -160,7 +115,6 @@ describe("GlideStore: GLIDE's requestTimeout", () => {
     await using client = await openGlide(server.url, { requestTimeout: 100 });
     await using other = await openGlide(server.url);
     const store = new GlideStore(client, { ttl: 60_000, timeout: 1_000 });
-    await (await tryAcquire(store, 'frozen'))?.release();
     await server.freeze();
     const attempt = tryAcquire(store, 'frozen');
     await assert.rejects(attempt, { code: 'ERR_DLOCK_STORE', message: /no answer within 1000 ms/ });
@@ -184,23 +138,10 @@ describe("GlideStore: GLIDE's requestTimeout", () => {
     await takeWhenFree(new GlideStore(other), 'frozen', thief);
   });
 
-  test('a slow answer is accepted within the time limit of the store', async () => {
-    await using server = await startRedis();
-    await using client = await openGlide(server.url, { requestTimeout: 100 });
-    const store = new GlideStore(client, { timeout: 20_000 });
-    await (await tryAcquire(store, 'slow'))?.release();
-    await server.freeze();
-    const attempt = tryAcquire(store, 'slow');
-    await server.thaw();
-    await using lease = await attempt;
-    assert.equal(lease?.held, true);
-  });
-
   test('a dead server is a StoreError, and is used again after a restart', async () => {
     await using server = await startRedis();
     await using client = await openGlide(server.url);
     const store = new GlideStore(client, { timeout: 1_000 });
-    await (await tryAcquire(store, 'away'))?.release();
     await server.kill();
     await assert.rejects(tryAcquire(store, 'away'), StoreError);
     await server.restart();

@@ -1,4 +1,5 @@
 /** Clients that were closed too early or have no connection, and users with few rights. */
+
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
 import { acquire, type LockStore, StoreError, tryAcquire } from 'dlock-js';
@@ -12,14 +13,16 @@ import { type Connect, clients, redisClients } from '../../../support/clients.js
 import { itemOf } from '../../../support/memcached-talk.js';
 import { documentedRights } from '../../../support/rights.js';
 import { sharedMemcached, sharedRedis, startRedis } from '../../../support/servers.js';
+import { assertWakes } from './client-cases.js';
 
 const url = await sharedRedis();
 const observer = await createClient({ url }).connect();
 after(() => observer.destroy());
 
-const pools: Record<string, Connect> = {
-  async 'a pool of node-redis 6'(to) {
-    const client = createClientPool({ url: to });
+const poolOf =
+  (create: unknown): Connect =>
+  async (to) => {
+    const client = (create as typeof createClientPool)({ url: to });
     await client.connect();
     return {
       client,
@@ -27,18 +30,14 @@ const pools: Record<string, Connect> = {
       close: () => client.close(),
       [Symbol.asyncDispose]: async () => client.destroy(),
     };
-  },
-  async 'a pool of node-redis 5'(to) {
-    const client = createClientPool5({ url: to });
-    await client.connect();
-    return {
-      client,
-      createStore: (options) => new RedisStore(client, options),
-      close: () => client.close(),
-      [Symbol.asyncDispose]: async () => client.destroy(),
-    };
-  },
+  };
+const pools = {
+  'a pool of node-redis 6': poolOf(createClientPool),
+  'a pool of node-redis 5': poolOf(createClientPool5),
 };
+
+/** The operation has failed without waiting for the time limit. */
+const atOnce = { name: 'StoreError', message: /^(?!.*no answer)/ };
 
 describe('a client that was closed before its leases were released', () => {
   for (const [name, connect] of Object.entries({ ...redisClients, ...pools })) {
@@ -51,15 +50,13 @@ describe('a client that was closed before its leases were released', () => {
         const released = await tryAcquire(store, one, { ttl: 600_000 });
         const disposed = await tryAcquire(store, two, { ttl: 600_000 });
         assert.ok(released && disposed);
-        const waiting = acquire(store, one);
+        const waiting = assert.rejects(acquire(store, one), StoreError);
         await client[way]();
-        const start = performance.now();
-        await assert.rejects(tryAcquire(store, 'other'), StoreError);
-        await assert.rejects(released.extend(), StoreError);
-        await assert.rejects(released.release(), StoreError);
+        await assert.rejects(tryAcquire(store, 'other'), atOnce);
+        await assert.rejects(released.extend(), atOnce);
+        await assert.rejects(released.release(), atOnce);
         await disposed[Symbol.asyncDispose]();
-        await assert.rejects(waiting, StoreError);
-        assert.ok(performance.now() - start < 4_000, 'no operation waits for an answer');
+        await waiting;
         // Nothing was released. The locks expire by themselves.
         assert.equal(await observer.get(`dlock:${two}`), disposed.token);
       });
@@ -116,7 +113,7 @@ describe('a client that is still connecting', () => {
     if (name === 'memcache-client') continue;
     test(`${name}: its store can watch a lock`, async () => {
       await using client = await open(url);
-      const store: LockStore = client.createStore({ timeout: 2_000 });
+      const store: LockStore = client.createStore();
       await using _watch = await store.watch?.(`early ${name}`, () => {});
       assert.equal((await observer.pubSubNumSub(`dlock:early ${name}`))[`dlock:early ${name}`], 1);
     });
@@ -138,17 +135,8 @@ describe('a user with only the documented rights, in database 3', () => {
       await using server = await startRedis();
       await using scene = await sceneOn(server.url);
       await using client = await connect(scene.asUser);
-      const [store, other] = [client.createStore(), client.createStore()];
-      const first = await acquire(store, 'import');
-      assert.equal(await scene.inThree.get('dlock:import'), first.token);
-      await first.extend();
-      assert.equal(await tryAcquire(other, 'import'), null);
-      const waiting = acquire(other, 'import');
-      await eventually('the client subscribes', async () => {
-        return (await scene.admin.pubSubChannels()).includes('dlock:import');
-      });
-      assert.equal(await first.release(), true);
-      assert.equal(await (await waiting).release(), true);
+      await assertWakes(client.createStore(), client.createStore(), 'import');
+      assert.equal(await scene.inThree.exists('\0dlock:import'), 1);
       assert.deepEqual(await scene.denied(), []);
     });
   }

@@ -1,4 +1,5 @@
 /** Clients with unusual settings, and what the store's duplicate of a client shares with it. */
+
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
 import { Socket } from 'node:net';
@@ -6,8 +7,8 @@ import { after, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { acquire, type LockStore } from 'dlock-js';
-import { IoredisStore } from 'dlock-js/ioredis';
-import { RedisStore } from 'dlock-js/redis';
+import { type IoredisClient, IoredisStore } from 'dlock-js/ioredis';
+import { type RedisClient, RedisStore } from 'dlock-js/redis';
 import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis5';
 import { BasicClientSideCache, createClient, createClientPool, RESP_TYPES } from 'redis';
@@ -17,10 +18,10 @@ import {
   createClientPool as createClientPool5,
 } from 'redis5';
 import { eventually, thief } from '../../../../src/testing/fixture.js';
-import { testStore } from '../../../../src/testing/index.js';
 import { redisClients } from '../../../support/clients.js';
 import { passOn, startProxy } from '../../../support/proxy/proxy.js';
 import { startRedis } from '../../../support/servers.js';
+import { assertWakes, type Open, testClient } from './client-cases.js';
 
 const server = await startRedis();
 const { url } = server;
@@ -64,66 +65,32 @@ const mapped = {
   },
 };
 
-interface Opened {
-  readonly store: LockStore;
-  close(): unknown;
+async function nodeRedis(client: RedisClient & { destroy(): void }) {
+  await client.connect();
+  return { store: new RedisStore(client), close: () => client.destroy() };
 }
 
-const inStrings: Record<string, () => Promise<Opened>> = {
-  async 'RedisStore, node-redis 6 with other types'() {
-    const client = createClient({ url, ...mapped });
-    await client.connect();
-    assert.equal(
-      await client.sendCommand(['INCR', 'counter']).then((reply) => typeof reply),
-      'string',
-    );
-    return { store: new RedisStore(client), close: () => client.destroy() };
-  },
-  async 'RedisStore, node-redis 6 with other types and RESP 2'() {
-    const client = createClient({ url, RESP: 2, ...mapped });
-    await client.connect();
-    return { store: new RedisStore(client), close: () => client.destroy() };
-  },
-  async 'RedisStore, node-redis 5 with other types'() {
-    const client = createClient5({ url, ...mapped });
-    await client.connect();
-    return { store: new RedisStore(client), close: () => client.destroy() };
-  },
-  async 'RedisStore, a client of node-redis 6 made by withTypeMapping'() {
-    const client = createClient({ url });
-    await client.connect();
-    const other = client.withTypeMapping(mapped.commandOptions.typeMapping);
-    return { store: new RedisStore(other), close: () => client.destroy() };
-  },
-  async 'IoredisStore, ioredis 6 with stringNumbers'() {
-    const client = new Redis(url, { stringNumbers: true });
-    assert.equal(typeof (await client.incr('counter')), 'string');
-    return { store: new IoredisStore(client), close: () => client.disconnect() };
-  },
-  async 'IoredisStore, ioredis 6 with stringNumbers and RESP 3'() {
-    const client = new Redis(url, { stringNumbers: true, protocol: 3, replyMapping: 'resp3' });
-    return { store: new IoredisStore(client), close: () => client.disconnect() };
-  },
-  async 'IoredisStore, ioredis 5 with stringNumbers'() {
-    const client = new Redis5(url, { stringNumbers: true });
-    return { store: new IoredisStore(client), close: () => client.disconnect() };
-  },
-};
-const inStringsWithoutWaking: Record<string, () => Promise<Opened>> = {
-  async 'RedisStore, a pool of node-redis 6 with other types'() {
-    const client = createClientPool({ url, ...mapped });
-    await client.connect();
-    return { store: new RedisStore(client), close: () => client.destroy() };
-  },
-  async 'RedisStore, a pool of node-redis 5 with other types'() {
-    const client = createClientPool5({ url, ...mapped });
-    await client.connect();
-    return { store: new RedisStore(client), close: () => client.destroy() };
-  },
+function ioredis(client: IoredisClient & { disconnect(): void }) {
+  return { store: new IoredisStore(client), close: () => client.disconnect() };
+}
+
+const stringNumbers = true;
+const inStrings: Record<string, Open> = {
+  'node-redis 6': () => nodeRedis(createClient({ url, ...mapped })),
+  'node-redis 6, RESP 2': () => nodeRedis(createClient({ url, RESP: 2, ...mapped })),
+  'node-redis 5': () => nodeRedis(createClient5({ url, ...mapped })),
+  'node-redis 6, withTypeMapping': () =>
+    nodeRedis(createClient({ url }).withTypeMapping(mapped.commandOptions.typeMapping)),
+  'a pool of node-redis 6': () => nodeRedis(createClientPool({ url, ...mapped })),
+  'a pool of node-redis 5': () => nodeRedis(createClientPool5({ url, ...mapped })),
+  'ioredis 6': () => ioredis(new Redis(url, { stringNumbers })),
+  'ioredis 6, RESP 3': () =>
+    ioredis(new Redis(url, { stringNumbers, protocol: 3, replyMapping: 'resp3' })),
+  'ioredis 5': () => ioredis(new Redis5(url, { stringNumbers })),
 };
 
 describe('clients that return numbers as strings', () => {
-  for (const [name, open] of Object.entries({ ...inStrings, ...inStringsWithoutWaking })) {
+  for (const [name, open] of Object.entries(inStrings)) {
     test(`${name}: every operation works, and returns numbers`, async (t) => {
       const { store, close } = await open();
       t.after(close);
@@ -136,27 +103,12 @@ describe('clients that return numbers as strings', () => {
       assert.equal(await store.extend('strings', 'a', 60_000), true);
       assert.equal(await store.release('strings', 'b'), false);
       assert.equal(await store.release('strings', 'a'), true);
-      if (name in inStrings) await beWoken(store, 'strings');
+      if (!name.includes('pool')) await assertWakes(plain, store, 'strings');
     });
   }
 });
 
-for (const name of [
-  'RedisStore, node-redis 6 with other types',
-  'IoredisStore, ioredis 6 with stringNumbers',
-]) {
-  testStore({
-    name,
-    sharing: true,
-    cases: 'essential',
-    async create() {
-      const [one, two] = [await inStrings[name]?.(), await inStrings[name]?.()];
-      assert.ok(one && two);
-      const close = () => [one, two].forEach((each) => void each.close());
-      return { store: one.store, other: two.store, close };
-    },
-  });
-}
+testClient('node-redis 6 with other types', inStrings['node-redis 6'] as Open);
 
 /** A provider with changing tokens, as cloud services have it. It counts its listeners. */
 function countingProvider() {
@@ -245,15 +197,7 @@ describe('what the duplicate of a client shares with it', () => {
       await using ours = await connect(url);
       const { client } = ours;
       const heard: string[] = [];
-      for (const event of [
-        'connect',
-        'ready',
-        'end',
-        'close',
-        'reconnecting',
-        'message',
-        'error',
-      ]) {
+      for (const event of 'connect ready end close reconnecting message error'.split(' ')) {
         client.on(event, () => heard.push(event));
       }
       const counts = () => client.eventNames().map((event) => client.listenerCount(event));
@@ -276,13 +220,16 @@ describe('what the duplicate of a client shares with it', () => {
       });
       await using ours = await connect(`redis://127.0.0.1:${proxy.port}`);
       const connections = async () => (await admin.clientList()).length;
-      const before = await connections();
+      await eventually(
+        'only this client and the admin are left',
+        async () => (await connections()) === 2,
+      );
       holding = true;
       const watching = ours.createStore({ timeout: 50 }).watch?.('given up', () => {});
       await assert.rejects(async () => watching, /not subscribed within 50 ms/);
       wire.emit('open');
       await delay(200);
-      await eventually('the connection is closed', async () => (await connections()) === before);
+      await eventually('the connection is closed', async () => (await connections()) === 2);
     });
   }
 

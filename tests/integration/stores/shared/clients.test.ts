@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Batch, GlideClient, GlideClusterClient } from '@valkey/valkey-glide';
+import { drizzle } from 'drizzle-orm/node-postgres';
 import { Cluster, Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis5';
 import { Redis as Valkey, Cluster as ValkeyCluster } from 'iovalkey';
+import knex from 'knex';
+import { Kysely, PostgresDialect } from 'kysely';
 import * as mariadb from 'mariadb';
 import * as mariadbCallback from 'mariadb/callback';
 import { MemcacheClient } from 'memcache-client';
@@ -118,8 +121,6 @@ for (const [name, client] of Object.entries(legacy)) {
 
 /** Clients of other libraries with similar methods. */
 const strangers: Record<string, object> = {
-  'a client over HTTP (@upstash/redis)': { eval: async () => 1, get: async () => null },
-  'a client that calls back (redis 3)': { eval: () => true, EVAL: () => true, connected: true },
   memjs: { get() {}, set() {}, add() {}, delete() {} },
   'a client that calls back (memcached)': { get() {}, gets() {}, add() {}, cas() {} },
   'a batch of GLIDE': new Batch(false),
@@ -165,8 +166,7 @@ for (const [name, [client, hint]] of Object.entries(refused)) {
 test('a value that is not a client is shown in the error', () => {
   for (const given of [undefined, null, 'redis://127.0.0.1', 6379, createClient]) {
     for (const Store of Object.values(stores)) {
-      if (Store === MysqlStore && typeof given === 'function') continue; // it accepts a function
-
+      if (typeof given === 'function' && (Store === MysqlStore || Store === RedisStore)) continue;
       assert.throws(() => new Store(given as never), TypeError);
     }
   }
@@ -178,4 +178,18 @@ test('a value that is not a client is shown in the error', () => {
     message: 'RedisStore needs a client of redis, not a promise of one: await it first',
   });
   assert.throws(() => new PostgresStore(connecting as never), /not a promise of one: await it/);
+});
+
+test('the error says what to pass instead, or which version is needed', () => {
+  const orm = drizzle('postgres://127.0.0.1:1');
+  const kysely = new Kysely({ dialect: new PostgresDialect({ pool: orm.$client }) });
+  for (const [Store, client, advice] of [
+    [PostgresStore, orm, /Drizzle; pass its \$client/],
+    [MysqlStore, kysely, /Kysely; pass a function/],
+    [RedisStore, knex({ client: 'pg' }), /not a client of Knex/],
+    [RedisStore, { EVAL() {}, send_command() {} }, /needs version 4 or later/],
+    [RedisStore, { evalRo() {}, createScript() {} }, /@upstash\/redis; pass/],
+  ] as const) {
+    assert.throws(() => new Store(client as never), advice);
+  }
 });

@@ -21,11 +21,7 @@ await own.pool.query(schema());
 const stores: { [name: string]: (lossy: (query: Query) => Query) => LockStore } = {
   mysql: (lossy) => new MysqlStore(lossy((text, values) => database.pool.query(text, values))),
   postgres: (lossy) =>
-    new PostgresStore(
-      lossy((text, values) => own.pool.query(text, values)) as ConstructorParameters<
-        typeof PostgresStore
-      >[0],
-    ),
+    new PostgresStore(lossy((text, values) => own.pool.query(text, values)) as never),
 };
 
 /** How many answers a process gets until it has the lock, if it is refused three times. */

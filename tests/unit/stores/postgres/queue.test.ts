@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { Queue } from '../../../../src/stores/postgres/queue.js';
 import { Table } from '../../../../src/stores/postgres/table.js';
 
-test('a token that takes up a promise has no place any more, even if its lock is never released', async () => {
+test('a token that takes up a reservation has no place any more, even if its lock is never released', async () => {
   const queue = new Queue(new Table(async () => [{ fence: '5' }], 'dlock_locks', 5_000));
   queue.reserved('lock', 'heir');
   assert.equal(queue.has('lock', 'heir'), true);

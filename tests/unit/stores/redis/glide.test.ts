@@ -27,7 +27,7 @@ test('while a server is silent, the client sends one probe after another', async
   const requests = [...names, ...names].map((name) => store.release(name, 'token'));
   let answers: PromiseSettledResult<boolean>[] = [];
   Promise.allSettled(requests).then((settled) => (answers = settled));
-  await pause(50);
+  await eventually('a probe is sent', () => most > 0);
   assert.equal(most, 1);
   isSilent = false;
   await eventually('all requests are answered', () => answers.length === requests.length);
