@@ -66,6 +66,6 @@ function honestMemcached(): (words: Words) => string {
       holder = rest.at(-1) ?? '';
       return 'STORED\r\n';
     }
-    return `VALUE ${key} 0 ${holder.length} 7\r\n${holder}\r\nEND\r\n`;
+    return `VALUE ${rest.at(-1) ?? key} 0 ${holder.length} 7\r\n${holder}\r\nEND\r\n`;
   };
 }
