@@ -96,8 +96,6 @@ function clientOf(redis: Redis, url: RedisUrl, nodes: readonly Host[]): Client {
   if (scheme !== 'redis+sentinel') return serverClient(redis, url);
   return redis.createSentinel({
     name: path,
-    // A repeated release would be taken for a lost lease.
-    maxCommandRediscovers: 0,
     sentinelRootNodes: [...nodes],
     nodeClientOptions: { ...credentials, socket, pingInterval },
     sentinelClientOptions: { socket, pingInterval },
