@@ -21,14 +21,15 @@ before(async () => {
   home = await mkdtemp(join(tmpdir(), 'dlock-cli-'));
   await writeFile(join(home, 'package.json'), '{"type":"module"}');
   await symlink(join(root, 'node_modules'), join(home, 'node_modules'));
-  cli = join(home, 'command/cli.js');
+  cli = join(home, 'tests/command/cli.js');
   await build({
     ...common,
     entryPoints: [join(root, 'src/cli/main.ts')],
     outfile: cli,
     packages: 'external',
   });
-  await symlink(await bundledClients(), join(home, 'command/node_modules'));
+  await symlink(join(root, 'tests/node_modules'), join(home, 'tests/node_modules'));
+  await symlink(await bundledClients(), join(home, 'tests/command/node_modules'));
 });
 
 const common = { bundle: true, platform: 'node', format: 'esm', target: 'node20.11' } as const;
