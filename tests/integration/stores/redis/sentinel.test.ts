@@ -37,7 +37,11 @@ for (const [version, create] of Object.entries(creators)) {
     t.after(() => client.destroy());
     assert.equal(typeof (await client.incr('counter')), 'string');
     const store = new RedisStore(client);
-    await assertWakes(store, store, 'strings');
+    await using lease = await tryAcquire(store, 'strings');
+    assert.ok(Number.isSafeInteger(lease?.fence));
+    assert.equal(await tryAcquire(store, 'strings'), null);
+    await lease?.extend();
+    assert.equal(await lease?.release(), true);
     assert.equal(typeof (await client.incr('counter')), 'string', 'the setting is unchanged');
   });
 }
