@@ -37,7 +37,8 @@ export function identityOfHost({ host, port }: Host): string {
 export function identityOfFile(path: string): string {
   for (let existing = path; ; existing = dirname(existing)) {
     try {
-      const { dev, ino } = statSync(existing);
+      // After a plain stat of a socket, Node.js does not resolve symbolic links in its next import.
+      const { dev, ino } = statSync(existing, { bigint: true });
       return join(`${dev}:${ino}`, relative(existing, path));
     } catch (error) {
       if (existing === dirname(existing)) throw error;

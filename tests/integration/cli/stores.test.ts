@@ -142,7 +142,8 @@ describe('--prefix', () => {
     const redis = `redis://127.0.0.1:${server.port}`;
     for (const [store, prefix] of [
       [fileStore(), 'app:'],
-      [`${redis},${memcache}`, 'two words'],
+      [memcache, 'two words'],
+      [`${redis},${fileStore()}`, 'app:'],
     ] as const) {
       const env = { DLOCK_STORE: store };
       const outcome = await dlock(['--prefix', prefix, 'job', '--', 'true'], { env });
