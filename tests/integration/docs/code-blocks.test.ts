@@ -27,6 +27,7 @@ import { compile } from '../../support/workers.js';
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 // In the package of the tests, which has the clients that the pages use.
 const directory = join(root, 'tests/.tmp/docs');
+await rm(directory, { recursive: true, force: true }); // left by an interrupted run
 await mkdir(directory, { recursive: true });
 after(() => rm(directory, { recursive: true }));
 
