@@ -92,7 +92,8 @@ async function run(paths: string[], concurrency: number): Promise<void> {
     ...(suite === 'examples' && { TSX_TSCONFIG_PATH: resolve('examples/tsconfig.json') }),
   };
   const flags = '--import tsx --test --test-reporter=spec --test-timeout=600000'.split(' ');
-  const all = [...flags, `--test-concurrency=${concurrency}`, ...options, ...paths];
+  const preload = ['--import', new URL('assert-ok.js', import.meta.url).href];
+  const all = [...flags, ...preload, `--test-concurrency=${concurrency}`, ...options, ...paths];
   const { failed } = await execa(process.execPath, all, { env, stdio: 'inherit', reject: false });
   if (failed) process.exitCode = 1;
 }
