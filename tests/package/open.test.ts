@@ -54,7 +54,7 @@ for (const [name, code] of Object.entries(programs)) {
   });
 }
 
-test('the package installs beside old clients, and openStore says which versions it needs', async () => {
+test('the package installs beside old clients, and says which versions it needs', async () => {
   await using server = await startSilentServer();
   const host = `127.0.0.1:${server.port}`;
   const clients = [
@@ -69,7 +69,7 @@ test('the package installs beside old clients, and openStore says which versions
     ['pg', '7', '8.0.3', `postgres://${host}`],
     ['redis', '3', '4', `redis://${host}`],
   ] as const;
-  await using old = await Consumer.create(Object.fromEntries(clients));
+  await using old = await Consumer.create({ ...Object.fromEntries(clients), mariadb: '2' });
   await old.write(
     'old.mjs',
     `import { openStore } from 'dlock-js/open';
@@ -82,4 +82,12 @@ test('the package installs beside old clients, and openStore says which versions
       `the package ${name} must be version ${needed} or later: npm install ${name}@latest`,
   );
   assert.deepEqual(printed.split('\n'), expected);
+
+  await old.write(
+    'mariadb.cjs',
+    `const pool = require('mariadb').createPool('mariadb://root@${host}/app');
+    try { new (require('dlock-js/mysql').MysqlStore)(pool); } catch ({ message }) { console.log(message); }
+    process.exit();`,
+  );
+  assert.match(await old.run('mariadb.cjs'), /needs version 3 or later/);
 });

@@ -64,6 +64,7 @@ const marks: readonly (readonly [library: string, ...properties: string[]])[] = 
   ['a cluster of servers', 'query', 'execute', 'of'],
   ['mysql2/promise or mariadb', 'query', 'execute', 'end'],
   ['a cluster of servers', 'query', 'execute'],
+  ['mariadb 2 or older; MysqlStore needs version 3 or later', 'query', 'batch', 'escapeId'],
   ['memcache-client', 'xsend', 'gets'],
   ['postgres', 'unsafe', 'notify'],
   ['Knex; pass a function that calls its raw()', 'raw', 'queryBuilder'],
