@@ -28,6 +28,11 @@ describe('every store', { concurrency: 3 }, () => {
   }
 });
 
+test("RedisStore works with a function that calls Bun's own client", async () => {
+  const options = { runtime: ['bun'] as const, args: [redis] };
+  assert.equal(await consumer.runConsumer('bun-redis.mjs', options), 'true');
+});
+
 const native = ['Node.js 24', 'Node.js 26', 'Bun', 'Deno'];
 for (const [name, find] of Object.entries(runtimes).filter(([name]) => native.includes(name))) {
   test(`await using works on ${name}, in TypeScript without compiling`, async () => {

@@ -4,6 +4,7 @@ import { after, type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { acquire, locked, once, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
+import { type ScheduledRun, schedule } from 'dlock-js/schedule';
 import { execa } from 'execa';
 import { Pool } from 'pg';
 import type { ManagedStore } from '../../../src/open/managed-store.js';
@@ -144,6 +145,31 @@ for (const name of ['PostgreSQL', 'MySQL'] as const) {
     });
   });
 }
+
+test('PostgreSQL: a scheduled run records itself, under the period that once takes', async () => {
+  await using store = await openStore(urls.PostgreSQL);
+  const client = await pool.connect();
+  const errors: unknown[] = [];
+  let recorded = '';
+  const body = async (_: unknown, { period, recordIn }: ScheduledRun) => {
+    void job.stop();
+    await client.query('BEGIN');
+    await recordIn((text, values) => client.query(text, values));
+    await client.query('COMMIT');
+    recorded = period;
+    throw new Error('after the commit');
+  };
+  const job = schedule(store, 'report', '* * * * * *', body, {
+    onError: (error) => errors.push(error),
+  });
+  await eventually(
+    'the run has ended',
+    () => errors.some((error) => /after the commit/.test(`${error}`)),
+    60_000,
+  ).finally(() => client.release());
+  await job.stop();
+  assert.deepEqual(await once(store, 'report', recorded, () => {}), { ran: false, reason: 'done' });
+});
 
 test('PostgreSQL: parameters and variables reach the server, and the URL takes precedence', async () => {
   await pool.query('CREATE SCHEMA a; CREATE SCHEMA b; CREATE SCHEMA c');
