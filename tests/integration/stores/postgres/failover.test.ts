@@ -114,7 +114,7 @@ describe('postgres: a failover', { concurrency: true }, () => {
 
     for (const [index, { name }] of opened.entries()) {
       await t.test(`${name} finds the new one`, () =>
-        assertComesBack(stores[index] as PostgresStore, name),
+        assertComesBack(stores[index] as PostgresStore, `${name} after the failover`),
       );
     }
     for (const [name, store] of Object.entries(kept)) {
