@@ -32,7 +32,7 @@ export interface Run {
    * call this again.
    *
    * @param query sends one statement with its values, and resolves to what your client returns.
-   * @throws {@link LeaseLostError} the lease is lost: let the transaction roll back.
+   * @throws `LeaseLostError`: the lease is lost: let the transaction roll back.
    * @throws TypeError the store does not keep its locks in a database. Thrown before any query.
    * @throws what `query` threw.
    */
