@@ -15,21 +15,22 @@ import { killBefore, runToTheEnd, stopBefore } from './stepped-worker.js';
 const root = temporaryDirectory();
 
 const works = ['take', 'share', ...(process.env.DLOCK_ALL_CASES ? ['wait' as const] : [])] as const;
-for (const work of works)
+for (const work of works) {
+  /** Copies of what each crash has left. */
+  const leftovers: string[] = [];
+
   describe(`file: between any two calls to the file system, ${work}`, {
     concurrency: 2,
   }, async () => {
     const { calls } = await runToTheEnd(work, join(root, `count-${work}`));
     assert.ok(Number(calls) >= 10);
     for (let nth = 0; nth < Number(calls); nth++) {
-      test(`after a crash before call ${nth}, the lock expires, the next fence is larger, and a sweep leaves nothing`, async () => {
+      test(`after a crash before call ${nth}, the lock expires, and the next fence is larger`, async () => {
         const directory = join(root, `crash-${work}-${nth}`);
         await killBefore(nth, work, directory);
         if (existsSync(directory)) {
-          const copy = `${directory}-swept`;
-          await cp(directory, copy, { recursive: true });
-          await withWallClock(2 * day, () => sweep(copy));
-          assert.deepEqual(await readdir(copy), []);
+          await cp(directory, `${directory}-copy`, { recursive: true });
+          leftovers.push(`${directory}-copy`);
         }
         const store = new FileStore(directory);
         const fences: number[] = [];
@@ -62,3 +63,13 @@ for (const work of works)
       });
     }
   });
+
+  // Not beside the tests above: the step of the clock would end their leases.
+  test(`file: a sweep leaves nothing of any crash, ${work}`, async () => {
+    assert.ok(leftovers.length > 0);
+    for (const directory of leftovers) {
+      await withWallClock(2 * day, () => sweep(directory));
+      assert.deepEqual(await readdir(directory), [], directory);
+    }
+  });
+}
