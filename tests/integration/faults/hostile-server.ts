@@ -62,10 +62,9 @@ function honestRedis([name = '']: Words): string {
 function honestMemcached(): (words: Words) => string {
   let holder = '';
   return ([name, key, ...rest]) => {
-    if (name !== 'gets') {
-      holder = rest.at(-1) ?? '';
-      return 'STORED\r\n';
-    }
+    // Not `cas`: stores of earlier cases still release their locks in the background, with their own tokens.
+    if (name === 'add') holder = rest.at(-1) ?? '';
+    if (name !== 'gets') return 'STORED\r\n';
     return `VALUE ${rest.at(-1) ?? key} 0 ${holder.length} 7\r\n${holder}\r\nEND\r\n`;
   };
 }
