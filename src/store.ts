@@ -42,6 +42,18 @@ export interface LockStore {
   readonly limits?: 'unlimited' | undefined;
 
   /**
+   * How many attempts may be in flight at once: at least 1, and few enough to leave a connection for renewals and
+   * releases. Further attempts wait in the core, and fail if that takes too long. Default: no limit.
+   */
+  readonly maxAttemptsInFlight?: number | undefined;
+
+  /**
+   * True: a name is the same lock for all callers, whatever their async context. Callers that try a lock at the same
+   * time then share one request. Default: false.
+   */
+  readonly sharesRefusals?: boolean | undefined;
+
+  /**
    * Gives the lock to `token` for `ttl` milliseconds (rounded up to what the store can represent) if nobody holds it,
    * in one atomic step. A token that already holds the lock is granted it again, with the same fence and expiry: so the
    * core can repeat a request whose reply was lost.

@@ -2,6 +2,7 @@
 import { type Moment, now } from '../base/clock.js';
 import { type DlockEvents, publish } from '../base/events.js';
 import type { Attempt } from '../store.js';
+import { withdrawn } from './admission.js';
 import { HeldLease } from './lease.js';
 import type { ResolvedOptions } from './options.js';
 import { type Lock, LockRequest, storeError } from './request.js';
@@ -21,6 +22,8 @@ export interface AttemptOptions {
   readonly place?: LockRequest | undefined;
   /** Within how many milliseconds the caller asks again, if refused. */
   readonly patience?: number | undefined;
+  /** False once the caller has stopped waiting. An attempt that is not sent by then rejects with `withdrawn`. */
+  readonly isWanted?: () => boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -31,15 +34,15 @@ export interface AttemptOptions {
 export async function attempt(
   lock: Lock,
   options: ResolvedOptions,
-  { wanted, place, patience, signal }: AttemptOptions = {},
+  { wanted, place, patience, isWanted, signal }: AttemptOptions = {},
 ): Promise<HeldLease | Refusal> {
   const request = new LockRequest(lock, place?.token ?? newToken(), options, patience);
   const start = now();
   try {
-    const answer = await request.acquire(signal);
+    const answer = await request.attempt(signal, isWanted);
     if (answer.granted) {
       request.fence = answer.fence;
-      return granted(request, start, options, wanted);
+      return granted(request, request.sentAt, options, wanted ?? start);
     }
     const { retryAfter, placeFor } = answer;
     publish('refused', request, (time) => ({ retryAfter, latency: time - start }));
@@ -50,7 +53,7 @@ export async function attempt(
     if (!isAnswered || place) request.giveBack();
     return answer;
   } catch (error) {
-    request.giveBack();
+    if (request.isSent || (place && error !== withdrawn)) request.giveBack();
     if (signal?.aborted) publishAbandoned(lock.name, options, start, 'abort');
     throw error;
   }

@@ -3,15 +3,17 @@
  * their errors are wrapped.
  */
 import { onAbort } from '../base/abort.js';
-import { idlePause } from '../base/clock.js';
+import { clock, idlePause, type Moment, now } from '../base/clock.js';
 import { type Operation, reasonOf, StoreError } from '../base/errors.js';
 import { publish, type Subject } from '../base/events.js';
 import { giveBack, PendingExtensions, PendingRequests } from '../base/give-back.js';
 import { lockNamed, partsOf } from '../base/names.js';
 import { TimeLimit } from '../base/time-limit.js';
 import type { Attempt, LockStore } from '../store.js';
+import { type Caller, NotSent, whenAdmitted, withdrawn } from './admission.js';
 import { inBackground } from './background.js';
 import { releaseInLine } from './release-line.js';
+import { shareTry } from './shared-tries.js';
 
 /** A lock of a store. */
 export interface Lock {
@@ -46,6 +48,8 @@ export class LockRequest implements Lock {
   #longest: number;
   /** Set once granted, if the store has fences. */
   fence: number | undefined = undefined;
+  /** When the first acquire was sent; NaN before. */
+  sentAt: Moment = NaN;
   /** When the request was sent that was granted; NaN before. */
   since = NaN;
 
@@ -73,12 +77,33 @@ export class LockRequest implements Lock {
    * of `signal` if that aborts first.
    */
   acquire(signal?: AbortSignal): Promise<Attempt> {
-    const send = () => {
-      const answer = this.#acquire();
-      this.acquires.add(answer);
-      return answer;
+    return this.#ask('acquire', () => this.#sendAcquire(), this.timeout, signal, 2);
+  }
+
+  /**
+   * The same for a new attempt, which gives way to the requests of held leases.
+   *
+   * @param isWanted is given by a caller that waits for the lock. If it returns false before the request is sent, this
+   * rejects with `withdrawn`.
+   */
+  attempt(signal?: AbortSignal, isWanted?: () => boolean): Promise<Attempt> {
+    const { store } = this;
+    const sendNow = () => this.#sendAcquire();
+    const ask = (caller: Caller) => {
+      // Only its own answer tells whether the first request has taken the lock.
+      if (this.isSent) return whenAdmitted(store, 'cleanUp', caller, sendNow);
+      if (isWanted) {
+        const isWaiting = () => caller.isWaiting() && isWanted();
+        return whenAdmitted(store, 'attempt', { ...caller, isWaiting }, sendNow);
+      }
+      const send = () => whenAdmitted(store, 'attempt', caller, sendNow);
+      return store.sharesRefusals ? shareTry({ request: this, caller, send }) : send();
     };
-    return this.#ask('acquire', send, this.timeout, signal, 2);
+    return this.#ask('acquire', ask, this.timeout, signal, 2);
+  }
+
+  get isSent(): boolean {
+    return !Number.isNaN(this.sentAt);
   }
 
   async extend(ttl: number, timeout?: number, signal?: AbortSignal): Promise<boolean> {
@@ -94,10 +119,7 @@ export class LockRequest implements Lock {
 
   /** @param heir see `LockStore.release`. */
   release(heir?: string): Promise<boolean> {
-    return this.#ask('release', async () => {
-      const answer = await this.store.release(this.name, this.token, heir);
-      return expected(answer, answer);
-    });
+    return this.#ask('release', () => this.#release(heir));
   }
 
   /**
@@ -116,8 +138,18 @@ export class LockRequest implements Lock {
     const late = Number.isNaN(this.since) ? 0 : timeout;
     // It may also have a place in the store's queue. If that stays, the store later reserves the lock for a second.
     const ttl = Math.max(this.#longest + late, patience);
-    const release = () => releaseInLine(this.store, () => this.release());
+    // It may hang like the attempt before it, on a locked row for instance, and must leave room for renewals.
+    const send = (caller: Caller) =>
+      whenAdmitted(this.store, 'cleanUp', caller, () => this.#release());
+    const release = () => releaseInLine(this.store, () => this.#ask('release', send));
     await giveBack({ acquires, ttl, longestPause: timeout, release });
+  }
+
+  #sendAcquire(): Promise<Attempt> {
+    if (!this.isSent) this.sentAt = now();
+    const answer = this.#acquire();
+    this.acquires.add(answer);
+    return answer;
   }
 
   /** Reads and checks the whole answer, so that an invalid one fails here, before there is a lease. */
@@ -143,6 +175,11 @@ export class LockRequest implements Lock {
     return expected(answer, answer);
   }
 
+  async #release(heir?: string): Promise<boolean> {
+    const answer = await this.store.release(this.name, this.token, heir);
+    return expected(answer, answer);
+  }
+
   /**
    * Optimized for the usual case, in which the first attempt succeeds.
    *
@@ -150,13 +187,14 @@ export class LockRequest implements Lock {
    */
   #ask<T>(
     operation: Operation,
-    send: () => Promise<T>,
+    send: (caller: Caller) => Promise<T>,
     timeout = this.timeout,
     signal?: AbortSignal,
     attempts = 1,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       let isAwaited = true;
+      const caller = { start: clock.monotonic(), timeout, isWaiting: () => isAwaited };
       const settle = () => {
         isAwaited = false;
         timeLimit.end();
@@ -164,7 +202,8 @@ export class LockRequest implements Lock {
       };
       const fail = (cause: unknown) => {
         settle();
-        reject(signal?.aborted ? signal.reason : storeError(this, operation, cause));
+        if (cause === withdrawn) reject(cause);
+        else reject(signal?.aborted ? signal.reason : storeError(this, operation, cause));
       };
       const timeLimit = new TimeLimit(timeout, () => fail(noAnswer(this.store, timeout)));
       const stopListening = signal && onAbort(signal, () => fail(signal.reason));
@@ -174,9 +213,9 @@ export class LockRequest implements Lock {
         resolve(answer);
       };
       const request = (left: number) => {
-        send().then(succeed, (cause) => {
+        send(caller).then(succeed, (cause) => {
           if (!isAwaited) return;
-          if (left > 1) request(left - 1);
+          if (left > 1 && !(cause instanceof NotSent)) request(left - 1);
           else fail(cause);
         });
       };

@@ -16,6 +16,8 @@ export class ManagedStore implements Required<LockStore> {
   readonly maxTtl: LockStore['maxTtl'];
   readonly ordered: LockStore['ordered'];
   readonly limits: LockStore['limits'];
+  readonly maxAttemptsInFlight: LockStore['maxAttemptsInFlight'];
+  readonly sharesRefusals: LockStore['sharesRefusals'];
   readonly acquire: LockStore['acquire'];
   readonly acquireShared: LockStore['acquireShared'];
   readonly extend: LockStore['extend'];
@@ -40,6 +42,8 @@ export class ManagedStore implements Required<LockStore> {
     this.maxTtl = template.maxTtl;
     this.ordered = template.ordered;
     this.limits = template.limits;
+    this.maxAttemptsInFlight = template.maxAttemptsInFlight;
+    this.sharesRefusals = template.sharesRefusals;
     this.acquire = this.#forward('acquire');
     this.acquireShared = this.#forward('acquireShared');
     this.extend = this.#forward('extend');

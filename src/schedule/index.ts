@@ -105,9 +105,9 @@ async function probe(plan: Plan, stopped: AbortSignal): Promise<void> {
   const lock = { store: plan.store, name: periodLock(plan.name, 'startup check') };
   const request = new LockRequest(lock, newToken(), plan.terms);
   try {
-    await request.acquire(stopped);
+    await request.attempt(stopped);
   } catch (error) {
     if (!stopped.aborted) void reportError(plan, error);
   }
-  request.giveBack();
+  if (request.isSent) request.giveBack();
 }

@@ -9,6 +9,7 @@
 import { Alarm } from '../base/alarm.js';
 import { clock, type Moment, now } from '../base/clock.js';
 import { outsideCallers } from '../base/context.js';
+import { withdrawn } from '../lease/admission.js';
 import { inBackground } from '../lease/background.js';
 import { HeldLease } from '../lease/lease.js';
 import { type LocalLease, LocalLock, type Successors } from '../lease/local-locks.js';
@@ -177,6 +178,7 @@ export class LocalQueue implements Successors, WaiterEvents {
       try {
         await this.#serveFirst(first);
       } catch (error) {
+        if (error === withdrawn) continue;
         // The failed attempt has given it up.
         this.#place = undefined;
         this.#isPassedOn = false;

@@ -53,9 +53,9 @@ export class Waiter {
     this.#stopListening = signal && onAbort(signal, () => this.reject(signal.reason));
   }
 
-  /** Makes one attempt, in the async context of the caller. It goes on even if the caller stops waiting meanwhile. */
+  /** Makes one attempt, in the async context of the caller. Once sent, it goes on even if the caller stops waiting. */
   attempt(how: AttemptOptions): Promise<HeldLease | Refusal> {
-    const all = { ...how, wanted: this.since };
+    const all = { ...how, wanted: this.since, isWanted: () => !this.#isOver };
     return this.#waitEnd.runInAsyncScope(attempt, null, this.#lock, this.options, all);
   }
 

@@ -127,6 +127,11 @@ export class Checker {
     const mayReport = names.some((name) => this.#mayReportHeld(call, name));
     const details = `${call.what} of ${call.process.name}`;
     must(mayReport, 'an outage is never reported as "held"', details);
+    if (call.what !== 'tryAcquire') return;
+    const isCurrent = names.some((name) =>
+      this.#knownHolders.mayRefuseTry(call, name, this.#leases, this.#limitsUpTo(call, name)),
+    );
+    must(isCurrent, 'a try is refused only if the lock was held during the call', details);
   }
 
   /** The lock of a lease may stay taken until it expires on the server. */
@@ -276,6 +281,12 @@ export class Checker {
       const { token = '', limit = 1 } = server.lastGrant(name) ?? {};
       return limit === 1 && this.#tokens.usersOf(token).has(call.process);
     });
+    const limits = this.#limitsUpTo(call, name);
+    return wasOurs || this.#knownHolders.mayReportHeld(call, name, this.#leases, limits);
+  }
+
+  /** The limits of a call, and of those before it in the queue of its process. */
+  #limitsUpTo(call: Call, name: string): number[] {
     const isInQueue = ({ queue, what }: Call) => queue === name || callsInAnyQueue.includes(what);
     const ahead = [...this.calls].filter(
       (other) =>
@@ -284,8 +295,7 @@ export class Checker {
         other.number < call.number &&
         !other.isServed,
     );
-    const limits = [call, ...ahead].map(({ limit }) => limit);
-    return wasOurs || this.#knownHolders.mayReportHeld(call, name, this.#leases, limits);
+    return [call, ...ahead].map(({ limit }) => limit);
   }
 
   #checkLeases(): void {

@@ -11,8 +11,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'the deadline of a new lease counts from the answer, not from the request',
     file: 'lease/attempt.ts',
-    text: '      return granted(request, start, options, wanted);',
-    replacement: '      return granted(request, now(), options, wanted);',
+    text: 'granted(request, request.sentAt,',
+    replacement: 'granted(request, now(),',
   },
   {
     name: 'the deadline of a renewed lease counts from the answer, not from the request',
@@ -137,8 +137,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a failed acquire is not released',
     file: 'lease/attempt.ts',
-    text: '  } catch (error) {\n    request.giveBack();\n',
-    replacement: '  } catch (error) {\n',
+    text: 'if (request.isSent || (place',
+    replacement: 'if ((place',
   },
   {
     name: 'an unanswered release is not repeated',

@@ -30,6 +30,7 @@ export type Invariant =
   // Answers
   | 'every call settles'
   | 'an outage is never reported as "held"'
+  | 'a try is refused only if the lock was held during the call'
   | 'an outage is never reported as a loss'
   // Leaks
   | 'no lock stays taken without a holder'
@@ -49,6 +50,7 @@ export type Invariant =
   // Requests to the store
   | 'only the first waiter of a process asks the store'
   | 'a process does not ask for a lock that it keeps taken itself'
+  | 'attempts leave room for held leases'
   | 'a lease has one extension in flight'
   | 'a limit of 1 never uses acquireShared'
   | 'only an exclusive lease is passed on within its process'

@@ -13,11 +13,16 @@ interface Grant {
   until: number;
 }
 
+const rounding = 1e-6;
+
 export class KnownHolders {
   /** By token. */
   readonly #grants = new Map<string, Grant>();
   /** When each process last knew that a lock was held, by its monotonic clock. */
   readonly #heldAt = new Map<SimulatedProcess, Map<string, number>>();
+  /** When each process sent the requests that were refused, by its monotonic clock. */
+  readonly #refusals: { process: SimulatedProcess; name: string; limit: number; sent: number }[] =
+    [];
 
   sent(process: SimulatedProcess, { operation, token }: Request): void {
     const grant = this.#grants.get(token);
@@ -36,7 +41,10 @@ export class KnownHolders {
     const until = process.monotonic() - ms + ttl;
     if (typeof answer === 'object') {
       if (answer.granted) this.#grants.set(token, { process, name, limit, until });
-      else this.#noteHeld(process, name);
+      else {
+        this.#noteHeld(process, name);
+        this.#refusals.push({ process, name, limit, sent: process.monotonic() - ms });
+      }
     } else if (answer && operation === 'extend' && this.#grants.has(token)) {
       this.#grants.set(token, { process, name, limit, until });
     }
@@ -64,7 +72,32 @@ export class KnownHolders {
   ): boolean {
     const { process, startMonotonic } = call;
     const heldAt = this.#heldAt.get(process)?.get(name) ?? -Infinity;
-    if (heldAt >= startMonotonic) return true;
+    return heldAt >= startMonotonic || this.#isExcludedByOwn(call, name, leases, limits);
+  }
+
+  /** The same for a single try: the request that was refused must be no older than the call, and have its limit. */
+  mayRefuseTry(
+    call: Call,
+    name: string,
+    leases: Iterable<TrackedLease>,
+    limits: readonly number[],
+  ): boolean {
+    const isRefused = this.#refusals.some(
+      (refusal) =>
+        refusal.process === call.process &&
+        refusal.name === name &&
+        refusal.limit === call.limit &&
+        refusal.sent >= call.startMonotonic - rounding,
+    );
+    return isRefused || this.#isExcludedByOwn(call, name, leases, limits);
+  }
+
+  #isExcludedByOwn(
+    { process, startMonotonic }: Call,
+    name: string,
+    leases: Iterable<TrackedLease>,
+    limits: readonly number[],
+  ): boolean {
     const ours = new Map<string, number>();
     for (const [token, grant] of this.#grants) {
       const isOurs = grant.process === process && grant.name === name;

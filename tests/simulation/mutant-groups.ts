@@ -1,6 +1,7 @@
 /** All mutants, each group with the scenarios in which the simulation must notice them. */
 import type { Mutant } from './core.js';
 import { coreMutants } from './core-mutants.js';
+import { loadMutants } from './load-mutants.js';
 import { memcachedMutants } from './memcached/mutants.js';
 import { quorumMutants } from './quorum-mutants.js';
 import { scripts } from './scenarios.js';
@@ -19,6 +20,7 @@ export const mutantGroups: readonly MutantGroup[] = [
   { group: 'server', mutants: serverMutants, scripts: scripts.core },
   { group: 'core', mutants: coreMutants, scripts: scripts.core },
   { group: 'waiting', mutants: waitingMutants, scripts: scripts.core },
+  { group: 'load', mutants: loadMutants, scripts: scripts.core },
   { group: 'sharing', mutants: sharingMutants, scripts: scripts.core },
   { group: 'several', mutants: severalMutants, scripts: scripts.several },
   { group: 'quorum', mutants: quorumMutants, scripts: scripts.quorum },

@@ -3,11 +3,14 @@ import type { Attempt, LockStore } from '../../src/store.js';
 import type { Checker } from './checker.js';
 import type { SimulatedProcess } from './process.js';
 import type { Request } from './server.js';
+import type { WireTraits } from './wire.js';
 
 export class ObservedStore implements LockStore {
   readonly timeout: number;
   readonly ordered: boolean;
   readonly limits: LockStore['limits'];
+  readonly maxAttemptsInFlight: LockStore['maxAttemptsInFlight'];
+  readonly sharesRefusals: LockStore['sharesRefusals'];
   readonly acquireShared?: NonNullable<LockStore['acquireShared']>;
   readonly watch?: NonNullable<LockStore['watch']>;
   readonly #throws: boolean;
@@ -17,7 +20,7 @@ export class ObservedStore implements LockStore {
 
   constructor(
     store: LockStore,
-    { timeout, throws = false }: { readonly timeout: number; readonly throws?: boolean },
+    { timeout, throws = false, maxAttemptsInFlight, sharesRefusals }: WireTraits,
     process: SimulatedProcess,
     checker: Checker,
   ) {
@@ -26,6 +29,8 @@ export class ObservedStore implements LockStore {
     this.timeout = timeout;
     this.ordered = store.ordered === true;
     this.limits = store.limits;
+    this.maxAttemptsInFlight = maxAttemptsInFlight;
+    this.sharesRefusals = sharesRefusals;
     this.#process = process;
     this.#checker = checker;
     const { acquireShared } = store;
@@ -63,7 +68,7 @@ export class ObservedStore implements LockStore {
 
   async #observe<T extends Attempt | boolean>(request: Request, asked: Promise<T>): Promise<T> {
     const sent = this.#process.monotonic();
-    this.#checker.requests.sent(this.#process, request);
+    this.#checker.requests.sent(this.#process, request, this.maxAttemptsInFlight);
     const answer = await asked.finally(() => this.#checker.requests.settled(request));
     this.#checker.answered(this.#process, request, answer, this.#process.monotonic() - sent);
     return answer;

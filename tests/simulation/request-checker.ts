@@ -46,7 +46,7 @@ export class RequestChecker {
     if (this.#violation) throw this.#violation;
   }
 
-  sent(process: SimulatedProcess, request: Request): void {
+  sent(process: SimulatedProcess, request: Request, maxAttempts = Infinity): void {
     const { operation, token, heir } = request;
     this.#sentAt.set(request, this.#servers.mark());
     this.#tokens.used(token, process);
@@ -54,6 +54,7 @@ export class RequestChecker {
     this.#checkInFlight(process, request);
     this.#checkLimit(process, request);
     if (operation === 'acquire') this.#checkNeed(process, request);
+    if (operation === 'acquire' && token !== 'done') this.#checkRoom(process, maxAttempts);
     if (operation === 'extend') this.#checkExtension(process, request);
     if (operation === 'release') this.#checkRelease(process, request);
     const now = process.monotonic();
@@ -129,6 +130,19 @@ export class RequestChecker {
       if (operation === 'acquire' && !isSame && !this.unqueued.has(process))
         this.#report('only the first waiter of a process asks the store', process.name);
     }
+  }
+
+  /** An attempt that has timed out may no longer count. */
+  #checkRoom(process: SimulatedProcess, maxAttempts: number): void {
+    const attempts = [...this.#inFlight].filter(
+      ([{ operation, token }, { process: sender, since }]) =>
+        sender === process &&
+        operation === 'acquire' &&
+        token !== 'done' &&
+        process.monotonic() - since < this.#timeout,
+    );
+    if (attempts.length >= maxAttempts)
+      this.#report('attempts leave room for held leases', process.name);
   }
 
   #checkLimit({ name }: SimulatedProcess, { token, limit = Infinity, heir }: Request): void {

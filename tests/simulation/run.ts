@@ -125,6 +125,8 @@ class Run {
       wakes,
       ordered: traits.ordered,
       throws: traits.throws ?? false,
+      maxAttemptsInFlight: traits.maxAttemptsInFlight,
+      sharesRefusals: traits.sharesRefusals ?? false,
     });
     if (this.#isOver) connection.heal();
     const fail = (error: unknown) => this.fail(error);

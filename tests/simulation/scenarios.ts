@@ -41,6 +41,8 @@ const processes = (ms: fc.Arbitrary<number>, messages = fates(ms), maxLength = 2
       ordered: fc.boolean(),
       sleeps: fc.boolean(),
       throws: fc.boolean(),
+      maxAttemptsInFlight: some(undefined, 1, 2),
+      sharesRefusals: fc.boolean(),
       fates: fc.array(messages, { maxLength }),
     }),
     { minLength: 3, maxLength: 3 },
@@ -155,6 +157,14 @@ const crowd: fc.Arbitrary<Action> = weighted([
   [1, evict],
 ]);
 
+/** Many callers that try the lock at nearly the same time. */
+const tries: fc.Arbitrary<Action> = weighted([
+  [16, { ...take, wait: some(0, 0, 0, 300), hold: fc.oneof(short, medium) }],
+  [1, stall],
+  [1, sleep],
+  [1, cut],
+]);
+
 /** Faults of single members of a quorum. */
 const member = fc.nat(2);
 const restart = {
@@ -241,6 +251,7 @@ const ofCore: fc.Arbitrary<Script> = fc.oneof(
   { weight: 3, arbitrary: scriptsOf(anything, duration, delay, fc.nat(2)) },
   { weight: 3, arbitrary: scriptsOf(extensions, medium, delays(3, 3, 2), some(0, 0, 0, 1)) },
   { weight: 1, arbitrary: scriptsOf(crowd, medium, delay, fc.nat(1)) },
+  { weight: 3, arbitrary: scriptsOf(tries, delays(4, 2, 0), delay, some(0, 0, 0, 1)) },
   { weight: 3, arbitrary: inTurn(turns, false) },
   { weight: 2, arbitrary: inTurn(sharedTurns, true) },
 );

@@ -25,6 +25,9 @@ export interface ProcessTraits {
   readonly sleeps: boolean;
   /** Whether `connected`, a getter of the store, throws. */
   readonly throws?: boolean;
+  /** As in the contract of stores. */
+  readonly maxAttemptsInFlight?: number | undefined;
+  readonly sharesRefusals?: boolean;
   readonly fates: readonly Fate[];
 }
 

@@ -52,6 +52,8 @@ export interface WireTraits {
   /** Whether the server can wake waiting processes. */
   readonly wakes: boolean;
   readonly throws?: boolean;
+  readonly maxAttemptsInFlight?: number | undefined;
+  readonly sharesRefusals?: boolean;
 }
 
 /** A request in flight, or the opening of a watch. */

@@ -63,6 +63,9 @@ export class DynamoStore implements LockStore {
   readonly timeout: number;
   /** Keeps the expiry, in milliseconds since 1970, an exact number. */
   readonly maxTtl = 2 ** 52;
+  /** Half of the sockets that a client has by default. */
+  readonly maxAttemptsInFlight: number = 25;
+  readonly sharesRefusals: boolean = true;
   readonly #table: Table;
   readonly #locks: CasLocks;
 

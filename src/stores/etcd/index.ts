@@ -36,6 +36,9 @@ export class EtcdStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
   readonly maxTtl = maxTtl;
+  /** Each opens a connection, and writes to the disks of the cluster. */
+  readonly maxAttemptsInFlight: number = 64;
+  readonly sharesRefusals: boolean = true;
   readonly #prefix: string;
   readonly #mailbox = randomBytes(8).toString('hex');
   readonly #leases: Leases;

@@ -43,6 +43,9 @@ export class FileStore implements LockStore {
   readonly timeout: number;
   /** Keeps the time at which a lease expires, in milliseconds since the epoch, an exact number. */
   readonly maxTtl = 2 ** 52;
+  /** They wait for the same few threads of Node.js as renewals do. */
+  readonly maxAttemptsInFlight: number = 128;
+  readonly sharesRefusals: boolean = true;
   readonly #states: States;
   /** The start of the names of this store's wake files. */
   readonly #mailbox = newId().slice(0, 8);

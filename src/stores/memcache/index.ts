@@ -47,6 +47,9 @@ export class MemcacheStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
   readonly maxTtl = (maxSeconds - 2) * 1_000;
+  /** A renewal on the same connection waits for a few milliseconds behind these. */
+  readonly maxAttemptsInFlight: number = 1_000;
+  readonly sharesRefusals: boolean = true;
   readonly #client: MemcacheClient;
   readonly #items: Items;
   readonly #prefix: string;

@@ -50,6 +50,7 @@ export class MongoStore implements LockStore {
   readonly timeout: number;
   /** Keeps the expiry within the range of a date. */
   readonly maxTtl = 2 ** 52;
+  readonly sharesRefusals: boolean = true;
   readonly #requests: Requests;
   readonly #wakeUps: WakeUpStream;
   readonly #locks: CasLocks;
@@ -63,6 +64,11 @@ export class MongoStore implements LockStore {
     this.#requests = new Requests(collection, timeout);
     this.#wakeUps = new WakeUpStream((pipeline) => this.#requests.watch(pipeline), timeout);
     this.#locks = new CasLocks(timeout, this.#find.bind(this), () => this.#wakeUps.mailbox);
+  }
+
+  /** Half of the client's pool. */
+  get maxAttemptsInFlight(): number {
+    return Math.max(1, Math.floor((this.#requests.poolSize - 1) / 2));
   }
 
   /** Why requests get no answer, if a connection of mongoose is not open. */

@@ -25,7 +25,10 @@ const unauthorized = 13;
 const duplicateKey = 11000;
 
 interface Database {
-  readonly client: { connect(): Promise<unknown> };
+  readonly client: {
+    readonly options?: { readonly maxPoolSize?: number };
+    connect(): Promise<unknown>;
+  };
   command(command: object, options: object): Promise<{ readonly msg?: string }>;
 }
 
@@ -51,6 +54,11 @@ export class Requests {
     const { conn } = this.#collection;
     if (!conn || conn.readyState === 1) return undefined;
     return 'this connection of mongoose is not open: connect it, or take the collection from the connection that you use';
+  }
+
+  /** How many connections the client may open to the primary. 0 means no limit; the default is used then. */
+  get poolSize(): number {
+    return this.#database?.client?.options?.maxPoolSize || 100;
   }
 
   get #database(): Database | undefined {

@@ -65,8 +65,15 @@ interface Pool {
   taskQueueSize?(): number;
   /** Only in mariadb: how many connections are in use. */
   activeConnections?(): number;
-  /** Undocumented, and only in mysql2: the pool with callbacks, and the requests that wait for a connection. */
-  readonly pool?: { readonly _connectionQueue?: { readonly length: number } };
+  /** Only in mariadb, which does not tell its limit, but by default opens that many connections at once. */
+  totalConnections?(): number;
+  /** Only in mysql2: the pool with callbacks. */
+  readonly pool?: {
+    /** 0 means no limit. */
+    readonly config?: { readonly connectionLimit?: number };
+    /** Undocumented: the requests that wait for a connection. */
+    readonly _connectionQueue?: { readonly length: number };
+  };
 }
 
 /**
@@ -77,11 +84,10 @@ export function accessTo(client: MysqlClient | Query, timeout: number): Access<Q
   const limit = deadAfter(timeout);
   if (typeof client !== 'function') checkClient('mysql2/promise or mariadb', client);
   if ('getConnection' in client) return accessToPool(client as never, limit);
-  const ask: Query =
-    typeof client === 'function'
-      ? throughFunction(client, limit)
-      : (sql, values) => send(client, sql, values);
-  return unpooledExecutor(ask, isReadOnly, 'a pool of mysql2/promise or mariadb');
+  const unpooled = (ask: Query) =>
+    unpooledExecutor(ask, isReadOnly, 'a pool of mysql2/promise or mariadb');
+  if (typeof client === 'function') return unpooled(throughFunction(client, limit));
+  return { ...unpooled((sql, values) => send(client, sql, values)), connections: 1 };
 }
 
 /**
@@ -120,6 +126,9 @@ function accessToPool(pool: Pool, limit: number): Access<Query> {
         else connection.release();
         throw error;
       }
+    },
+    get connections() {
+      return pool.totalConnections?.() ?? (pool.pool?.config?.connectionLimit || undefined);
     },
     obstacle() {
       // While none is in use, requests of mariadb wait because the pool cannot connect.

@@ -9,7 +9,7 @@ import type { Attempt, LockStore, Query } from '../../store.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
 import { checkRequest } from '../shared/requests.js';
 import { sha256 } from '../shared/sha256.js';
-import type { Access } from '../shared/sql/connections.js';
+import { type Access, attemptsFor } from '../shared/sql/connections.js';
 import { Sweep } from '../shared/sweep.js';
 import { accessTo, type MysqlClient } from './client.js';
 import { explained, repeatIfRolledBack } from './errors.js';
@@ -52,6 +52,8 @@ export class MysqlStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
   readonly maxTtl = longestTtl;
+  /** False for a query function: it may choose the database by the async context of its caller. */
+  readonly sharesRefusals: boolean;
   readonly #access: Access<Query>;
   readonly #table: string;
   readonly #statements: Statements;
@@ -70,6 +72,7 @@ export class MysqlStore implements LockStore {
     const { table = defaultTable } = options ?? {};
     this.ttl = ttl;
     this.timeout = timeout;
+    this.sharesRefusals = typeof client !== 'function';
     this.#table = table;
     this.#statements = new Statements(table, timeout);
     this.#queue = new Queue(this.#statements, {
@@ -77,6 +80,10 @@ export class MysqlStore implements LockStore {
       run: (statement) => this.#run(statement),
     });
     this.#sweep = new Sweep(() => removeStale(this.#access.query, this.#statements));
+  }
+
+  get maxAttemptsInFlight(): number {
+    return attemptsFor(this.#access);
   }
 
   get obstacle(): string | undefined {

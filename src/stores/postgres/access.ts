@@ -75,6 +75,7 @@ const accesses = {
       runExclusive(client, () => query(...statement));
     return {
       ...(Client ? throughPool(query, internals) : unpooledExecutor(oneAtATime, isReadOnly, pool)),
+      connections: Client ? options?.max : 1,
       openListener: listenerOfPg(createListener),
       usesOneDatabase: true,
       isConnected: () => internals._connected,
@@ -100,7 +101,7 @@ const accesses = {
 /** Properties that the types of pg leave out. */
 interface PgInternals {
   /** Of a pool: the options for its clients, and the class of these. */
-  readonly options: { readonly maxUses?: number };
+  readonly options: { readonly max?: number; readonly maxUses?: number };
   readonly Client: new (options: unknown) => PgListener;
   /** Of a pool: how many requests wait for a connection. */
   readonly waitingCount: number;

@@ -12,6 +12,7 @@ import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/opt
 import { unexpected } from '../shared/replies.js';
 import { checkMarkedRequest } from '../shared/requests.js';
 import { sha256 } from '../shared/sha256.js';
+import { attemptsFor } from '../shared/sql/connections.js';
 import { Sweep } from '../shared/sweep.js';
 import { accessTo, type PostgresAccess } from './access.js';
 import { booleanColumn, numberOf } from './answers.js';
@@ -62,6 +63,8 @@ export class PostgresStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
   readonly ordered: boolean;
+  readonly maxAttemptsInFlight: number;
+  readonly sharesRefusals: boolean;
   readonly #access: PostgresAccess;
   readonly #prefix: string;
   readonly #channel: string;
@@ -82,6 +85,8 @@ export class PostgresStore implements LockStore {
     this.ttl = ttl;
     this.timeout = timeout;
     this.ordered = usesOneDatabase;
+    this.maxAttemptsInFlight = attemptsFor(this.#access);
+    this.sharesRefusals = usesOneDatabase;
     this.#relay = usesOneDatabase ? new Relay(timeout) : undefined;
     this.#prefix = prefix;
     this.#table = new Table(query, table, timeout);

@@ -47,6 +47,7 @@ export function throughPostgresJs(client: PostgresJsClient): Access<PostgresQuer
         throw error;
       }
     },
+    connections: sql.options?.max,
     obstacle: () =>
       lastQuery?.state === null
         ? 'all connections of postgres.js are busy, or cannot be opened'

@@ -44,6 +44,8 @@ export class QuorumStore implements LockStore {
   readonly timeout: number;
   /** True if all members are ordered. */
   readonly ordered: boolean;
+  /** True if all members do. */
+  readonly sharesRefusals: boolean;
   /** The smallest `maxTtl` of the members. */
   readonly maxTtl?: number;
   /**
@@ -53,6 +55,7 @@ export class QuorumStore implements LockStore {
   readonly limits = 'unlimited';
   /** Present if all members have it. Any two majorities share a member, which keeps out readers or writers. */
   readonly acquireShared?: NonNullable<LockStore['acquireShared']>;
+  readonly #stores: readonly LockStore[];
   readonly #members: Member[];
   readonly #majority: number;
 
@@ -68,11 +71,18 @@ export class QuorumStore implements LockStore {
     this.ttl = ttl;
     this.timeout = timeout;
     this.ordered = stores.every(({ ordered }) => ordered);
+    this.sharesRefusals = stores.every(({ sharesRefusals }) => sharesRefusals);
     if (stores.every(({ acquireShared }) => acquireShared)) {
       this.acquireShared = (name, token, ttl) => this.#acquire(name, token, ttl, true);
     }
+    this.#stores = [...stores];
     this.#members = stores.map((store) => new Member(store));
     this.#majority = Math.floor(stores.length / 2) + 1;
+  }
+
+  /** The smallest of the members. */
+  get maxAttemptsInFlight(): number {
+    return Math.min(...this.#stores.map((store) => store.maxAttemptsInFlight ?? Infinity));
   }
 
   /** Asks all members, and grants the lock if a majority of them does. */

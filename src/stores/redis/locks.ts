@@ -31,6 +31,9 @@ export abstract class RedisLocks implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
   readonly ordered: boolean;
+  /** A renewal on the same connection waits for about ten milliseconds behind these. */
+  readonly maxAttemptsInFlight: number = 1_000;
+  readonly sharesRefusals: boolean = true;
   readonly #access: RedisAccess;
   readonly #prefix: string;
   readonly #subscriber: RedisSubscriber;

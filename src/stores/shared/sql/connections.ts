@@ -16,6 +16,13 @@ export interface Access<Ask> {
   readonly query: Ask;
   /** Why requests may get no answer, if the client can tell; see `obstacle` of a store. */
   obstacle(): string | undefined;
+  /** How many statements can run at once. Undefined: unknown. */
+  readonly connections?: number | undefined;
+}
+
+/** Leaves one connection for renewals and releases. The pools of most clients have ten by default. */
+export function attemptsFor({ connections = 10 }: Pick<Access<unknown>, 'connections'>): number {
+  return Math.max(1, connections - 1);
 }
 
 /**

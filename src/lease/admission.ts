@@ -1,0 +1,149 @@
+/**
+ * Limits how many attempts a store has in flight. The others wait here, and not in the store's client: so renewals and
+ * releases, which skip this line, find a free connection, and an attempt whose caller has given up is never sent.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import { clock } from '../base/clock.js';
+import type { LockStore } from '../store.js';
+
+/** The caller of a request. */
+export interface Caller {
+  /** When it made the call, by the monotonic clock. */
+  readonly start: number;
+  /** For how many milliseconds it waits. */
+  readonly timeout: number;
+  /** False once it has an answer, has timed out, or has given up. */
+  isWaiting(): boolean;
+}
+
+/** A request has left the line without reaching the store. */
+export class NotSent extends Error {}
+
+/** The outcome of a request whose caller no longer waits. It is no failure of the store. */
+export const withdrawn = new NotSent('the caller has given up');
+
+/**
+ * After this share of its `timeout`, a request gives way to those behind it. Otherwise an overloaded store would get
+ * only requests that are about to time out, and none would succeed.
+ */
+const shareOfTimeout = 0.75;
+
+/** A store ends a request about a second after its `timeout`. One that takes much longer may never end. */
+const abandonedAfter = (timeout: number) => timeout + 1_500;
+
+interface Entry {
+  readonly caller: Caller;
+  send(): void;
+  reject(error: NotSent): void;
+  next?: Entry;
+}
+
+/** First in, first out. `shift` of an array is slow if that is very long. */
+class Line {
+  first: Entry | undefined;
+  #last: Entry | undefined;
+
+  push(entry: Entry): void {
+    if (this.first && this.#last) this.#last.next = entry;
+    else this.first = entry;
+    this.#last = entry;
+  }
+
+  shift(): Entry | undefined {
+    const { first } = this;
+    this.first = first?.next;
+    if (!this.first) this.#last = undefined;
+    return first;
+  }
+}
+
+class Admission {
+  readonly #store: LockStore;
+  /** When each request in flight was sent, oldest first. */
+  readonly #inFlight: number[] = [];
+  readonly #lines = { cleanUp: new Line(), attempt: new Line() };
+  /** Whether the last request ended with an answer. This tells an overload from an outage. */
+  #isAnswering = true;
+
+  constructor(store: LockStore) {
+    this.#store = store;
+  }
+
+  enter<T>(kind: Kind, caller: Caller, send: () => Promise<T>): Promise<T> {
+    if (!this.#hasRoom) this.#forgetAbandoned(caller.timeout);
+    if (this.#hasRoom) return this.#send(send);
+    const context = new AsyncResource('dlock.Admission');
+    return new Promise((resolve, reject) => {
+      const sendLater = () => resolve(context.runInAsyncScope(() => this.#send(send)));
+      this.#lines[kind].push({ caller, send: sendLater, reject });
+    });
+  }
+
+  get #hasRoom(): boolean {
+    return this.#inFlight.length < (this.#store.maxAttemptsInFlight || 1);
+  }
+
+  #send<T>(send: () => Promise<T>): Promise<T> {
+    const sentAt = clock.monotonic();
+    this.#inFlight.push(sentAt);
+    const answer = send();
+    answer.then(
+      () => this.#ended(sentAt, true),
+      () => this.#ended(sentAt, false),
+    );
+    return answer;
+  }
+
+  #ended(sentAt: number, isAnswered: boolean): void {
+    const index = this.#inFlight.indexOf(sentAt);
+    if (index === 0) this.#inFlight.shift();
+    else if (index > 0) this.#inFlight.splice(index, 1);
+    this.#isAnswering = isAnswered;
+    this.#sendNext();
+  }
+
+  #forgetAbandoned(timeout: number): void {
+    const oldest = clock.monotonic() - abandonedAfter(timeout);
+    while ((this.#inFlight[0] ?? Infinity) < oldest) this.#ended(Number(this.#inFlight[0]), false);
+  }
+
+  #sendNext(): void {
+    while (this.#hasRoom) {
+      const entry = this.#lines.cleanUp.shift() ?? this.#lines.attempt.shift();
+      if (!entry) return;
+      const { caller } = entry;
+      const waited = Math.round(clock.monotonic() - caller.start);
+      if (!caller.isWaiting()) entry.reject(withdrawn);
+      else if (!entry.next || waited <= caller.timeout * shareOfTimeout) entry.send();
+      else {
+        const why = this.#isAnswering ? 'the store is overloaded' : 'earlier requests have failed';
+        entry.reject(new NotSent(`not sent within ${waited} ms: ${why}`));
+      }
+    }
+  }
+}
+
+/** `cleanUp` goes first: the request concerns a lock that an earlier attempt may have taken. */
+type Kind = 'attempt' | 'cleanUp';
+
+const admissions = new WeakMap<LockStore, Admission>();
+
+/**
+ * Calls `send` when the store has room, in the async context of this call. `send` must not throw.
+ *
+ * @throws NotSent if the caller gives up before that, or has too little time left.
+ */
+export function whenAdmitted<T>(
+  store: LockStore,
+  kind: Kind,
+  caller: Caller,
+  send: () => Promise<T>,
+): Promise<T> {
+  if ((store.maxAttemptsInFlight ?? Infinity) === Infinity) return send();
+  let admission = admissions.get(store);
+  if (!admission) {
+    admission = new Admission(store);
+    admissions.set(store, admission);
+  }
+  return admission.enter(kind, caller, send);
+}

@@ -1,0 +1,130 @@
+/**
+ * Lets the callers that try the same lock share requests. While one request is in flight, further callers wait. Then one
+ * of them asks, and its refusal counts for all that were waiting at that moment. A later caller needs a later request,
+ * since the lock may have come free before its call.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import { clock, type Moment, now } from '../base/clock.js';
+import type { Attempt, LockStore } from '../store.js';
+import type { Caller } from './admission.js';
+
+/** The request of a caller that does not wait for the lock. */
+interface TryRequest {
+  readonly store: LockStore;
+  readonly name: string;
+  readonly limit: number;
+  readonly ttl: number;
+  readonly sentAt: Moment;
+}
+
+interface Try {
+  readonly request: TryRequest;
+  readonly caller: Caller;
+  send(): Promise<Attempt>;
+}
+
+interface WaitingTry extends Try {
+  resolve(answer: Attempt | Promise<Attempt>): void;
+  reject(error: unknown): void;
+}
+
+/** How long callers wait for a request at most, in milliseconds. Its connection may be dead, while others work. */
+const stallAfter = (timeout: number) => Math.min(250, timeout / 5);
+
+/** By key. An object, not a Map: `local-locks.ts` says why. */
+type Locks = Record<string, Tries>;
+
+/** The tries on one lock with one limit. Exists while a request is in flight. */
+class Tries {
+  readonly #locks: Locks;
+  readonly #key: string;
+  /** Oldest first. Undefined for most locks. */
+  #waiting: Set<WaitingTry> | undefined;
+  /** Counts the rounds of requests. Only the latest round starts the next one. */
+  #round = 0;
+  #stall: unknown;
+
+  constructor(locks: Locks, key: string) {
+    this.#locks = locks;
+    this.#key = key;
+  }
+
+  /** @param others get the refusal or the error, too. */
+  ask(own: Try, others?: readonly WaitingTry[]): Promise<Attempt> {
+    const round = this.#round;
+    const answer = own.send();
+    answer.then(
+      (attempt) => {
+        if (!attempt.granted) this.#answer(others, (other) => other.resolve(attempt));
+        if (round !== this.#round) return;
+        this.#startRound(this.#waiting && attempt.granted ? roomBeside(own) : 1);
+      },
+      (error) => {
+        if (own.caller.isWaiting()) this.#answer(others, (other) => other.reject(error));
+        if (round === this.#round) this.#startRound(1);
+      },
+    );
+    return answer;
+  }
+
+  join({ request, caller, send }: Try): Promise<Attempt> {
+    const context = new AsyncResource('dlock.Try');
+    return new Promise((resolve, reject) => {
+      this.#waiting ??= new Set();
+      const sendLater = () => context.runInAsyncScope(send);
+      this.#waiting.add({ request, caller, send: sendLater, resolve, reject });
+      this.#watchForStall(caller);
+    });
+  }
+
+  /** @param room how many callers may ask. 0: a lease of this process keeps all of them out. */
+  #startRound(room: number): void {
+    this.#round += 1;
+    if (this.#stall !== undefined) clock.clearTimer(this.#stall);
+    this.#stall = undefined;
+    const waiting = this.#waiting && [...this.#waiting].filter(({ caller }) => caller.isWaiting());
+    if (!waiting?.length || room === 0) {
+      delete this.#locks[this.#key];
+      this.#answer(waiting, (each) => each.resolve({ granted: false }));
+      return;
+    }
+    // The newest callers ask, since they wait the longest for the answer.
+    const askers = waiting.splice(-room);
+    this.#waiting = new Set(waiting);
+    for (const asker of askers) asker.resolve(this.ask(asker, waiting));
+    if (waiting[0]) this.#watchForStall(waiting[0].caller);
+  }
+
+  /** Skips callers that have sent a request of their own since. */
+  #answer(tries: readonly WaitingTry[] | undefined, answer: (each: WaitingTry) => void): void {
+    for (const each of tries ?? []) if (this.#waiting?.delete(each)) answer(each);
+  }
+
+  #watchForStall({ timeout }: Caller): void {
+    this.#stall ??= clock.setTimer(() => this.#startRound(1), stallAfter(timeout), 'idle');
+  }
+}
+
+/** How many more callers may get a lock that was just granted. If the grant becomes no lease, one asks again. */
+function roomBeside({ request, caller }: Try): number {
+  const isLease = caller.isWaiting() && now() < request.sentAt + request.ttl / 2;
+  return isLease ? request.limit - 1 : 1;
+}
+
+const all = new WeakMap<LockStore, Locks>();
+
+/** Resolves to the answer to `send`, or to the refusal of another caller's request. `send` must not throw. */
+export function shareTry(own: Try): Promise<Attempt> {
+  const { store, name, limit } = own.request;
+  let locks = all.get(store);
+  if (!locks) {
+    locks = Object.create(null) as Locks;
+    all.set(store, locks);
+  }
+  // No name begins with a single NUL.
+  const key = limit === 1 ? name : `\0${limit} ${name}`;
+  const inFlight = locks[key];
+  if (inFlight) return inFlight.join(own);
+  locks[key] = new Tries(locks, key);
+  return locks[key].ask(own);
+}

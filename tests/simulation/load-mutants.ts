@@ -1,0 +1,65 @@
+/** Mutants of the limit on attempts in flight, and of shared refusals. The simulation must notice each. */
+import type { Mutant } from './core.js';
+
+export const loadMutants: readonly Mutant[] = [
+  {
+    name: 'one attempt too many is in flight',
+    file: 'lease/admission.ts',
+    text: 'this.#inFlight.length < (',
+    replacement: 'this.#inFlight.length <= (',
+  },
+  {
+    name: 'the repetition of an attempt ignores the limit on attempts',
+    file: 'lease/request.ts',
+    text: "if (this.isSent) return whenAdmitted(store, 'cleanUp', caller, sendNow);",
+    replacement: 'if (this.isSent) return sendNow();',
+  },
+  {
+    name: 'an attempt is sent after its caller has given up',
+    file: 'lease/admission.ts',
+    text: 'if (!caller.isWaiting()) entry.reject(withdrawn);',
+    replacement: 'if (!caller.isWaiting()) entry.send();',
+  },
+  {
+    name: 'a refusal counts for callers that came after its request',
+    file: 'lease/shared-tries.ts',
+    text: 'if (!attempt.granted) this.#answer(others,',
+    replacement: 'if (!attempt.granted) this.#answer([...(this.#waiting ?? [])],',
+  },
+  {
+    name: 'a refusal counts for callers with another limit',
+    file: 'lease/shared-tries.ts',
+    text: 'limit === 1 ? name :',
+    replacement: 'limit ? name :',
+  },
+  {
+    name: 'a failed request counts as a refusal for the other callers',
+    file: 'lease/shared-tries.ts',
+    text: 'other.reject(error)',
+    replacement: 'other.resolve({ granted: false })',
+  },
+  {
+    name: 'a grant counts for the other callers, too',
+    file: 'lease/shared-tries.ts',
+    text: 'if (!attempt.granted) this.#answer(',
+    replacement: 'this.#answer(',
+  },
+  {
+    name: 'a grant that becomes no lease keeps the other callers out',
+    file: 'lease/shared-tries.ts',
+    text: 'return isLease ? request.limit - 1 : 1;',
+    replacement: 'return request.limit - 1;',
+  },
+  {
+    name: 'a shared lease keeps the other callers out',
+    file: 'lease/shared-tries.ts',
+    text: 'isLease ? request.limit - 1 :',
+    replacement: 'isLease ? 0 :',
+  },
+  {
+    name: 'the tries on a lock are remembered forever',
+    file: 'lease/shared-tries.ts',
+    text: 'delete this.#locks[this.#key];',
+    replacement: '',
+  },
+];
