@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
-import { contestants } from './contestants/index.js';
+import { contestants, underLoad } from './contestants/index.js';
 import { measures } from './measures/index.js';
 import { report } from './report.js';
 import { startServers } from './servers.js';
@@ -38,6 +38,6 @@ if (isWhole && !process.env.DLOCK_BENCH_CONTESTANTS) {
   const minutes = (performance.now() - began) / 60_000;
   // This file runs as built, two levels below the package.
   const file = new URL('../../RESULTS.md', import.meta.url);
-  writeFileSync(file, report(results, contestants, minutes, load));
+  writeFileSync(file, report(results, [...new Set([...contestants, ...underLoad])], minutes, load));
 }
 process.exit();

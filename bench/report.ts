@@ -40,6 +40,7 @@ function conditions(minutes: number, load: string): string {
     ['PostgreSQL', firstNumber('postgres', '--version')],
     ['MariaDB', firstNumber('mariadbd', '--version')],
     ['etcd', firstNumber('etcd', '--version')],
+    ['MongoDB', firstNumber(process.env.DLOCK_TEST_MONGODB_PROGRAM ?? 'mongod', '--version')],
   ];
   return `| | |\n| :-- | :-- |\n${lines.map((line) => `| ${line.join(' | ')} |`).join('\n')}`;
 }

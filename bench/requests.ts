@@ -25,6 +25,15 @@ export const mysql: Framing = {
   },
 };
 
+/** A message that begins with its length. MongoDB, "Wire protocol". */
+export const mongodb: Framing = {
+  commandEnd(bytes, start) {
+    if (start + 4 > bytes.length) return undefined;
+    const end = start + bytes.readInt32LE(start);
+    return end <= bytes.length ? end : undefined;
+  },
+};
+
 /** A request of HTTP whose length is told. */
 export const http: Framing = {
   commandEnd(bytes, start) {

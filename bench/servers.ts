@@ -1,8 +1,10 @@
 /** The servers of a run: processes of this machine, which end with it. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { temporaryDirectory } from '../tests/support/servers/directories.js';
+import { startDynamodb } from '../tests/support/servers/dynamodb.js';
 import { provide } from '../tests/support/servers/install.js';
 import { memcached, redis, type ServerKind } from '../tests/support/servers/kinds.js';
+import { startMongodb, withoutMongodb } from '../tests/support/servers/mongodb.js';
 import { startPostgres } from '../tests/support/servers/postgres.js';
 import { startProcess } from '../tests/support/servers/processes.js';
 import { type OwnServer, startEtcd, startMysql } from '../tests/support/servers.js';
@@ -19,12 +21,15 @@ async function start(kind: ServerKind): Promise<OwnServer> {
 
 /** All of them, with the tables of the locks. */
 export async function startServers(): Promise<Addresses> {
-  const [redis, memcached, postgres, mysql, etcd] = await Promise.all([
+  if (withoutMongodb) throw new Error(`The bench needs MongoDB: ${withoutMongodb}`);
+  const [redis, memcached, postgres, mysql, etcd, mongodb, dynamodb] = await Promise.all([
     startRedis(),
     startMemcached(),
     startPostgres(),
     startMysql(),
     startEtcd(),
+    startMongodb(),
+    startDynamodb(),
   ]);
   const { schema: postgresSchema } = await import('dlock-js/postgres');
   const pool = await openPg(postgres.port);
@@ -51,26 +56,29 @@ export async function startServers(): Promise<Addresses> {
     postgres: postgres.port,
     mysql: mysql.port,
     etcd: etcd.port,
+    mongodb: Number(mongodb.members[0]?.port),
+    dynamodb: dynamodb.port,
     directory: temporaryDirectory(),
   };
 }
 
-const programs = {
+const programs: Partial<Record<Contestant['server'], string>> = {
   redis: 'redis-server',
   memcached: 'memcached',
   postgres: 'postgres',
   mysql: 'mariadbd',
   etcd: 'etcd',
-} as const;
+};
 
 /**
  * The processor time that all servers of this kind have taken, in microseconds. 0 without a server, and where the
  * system does not tell it (all but Linux).
  */
 export function processorTimeOf(server: Contestant['server']): number {
-  if (server === 'none' || server === 'file') return 0;
+  const program = programs[server];
+  if (!program) return 0;
   let nanoseconds = 0;
-  for (const pid of processesOf(programs[server])) {
+  for (const pid of processesOf(program)) {
     for (const thread of list(`/proc/${pid}/task`)) {
       nanoseconds += Number.parseInt(read(`/proc/${pid}/task/${thread}/schedstat`), 10) || 0;
     }

@@ -29,15 +29,25 @@ export async function openMemcached(port: number) {
   return client;
 }
 
-/** Both pools have ten connections, as by default. */
-export async function openPg(port: number) {
+export async function openPg(port: number, max = 10) {
   const { default: pg } = await import('pg');
-  return new pg.Pool({ connectionString: `postgres://postgres@${host}:${port}/postgres` });
+  return new pg.Pool({ connectionString: `postgres://postgres@${host}:${port}/postgres`, max });
 }
 
-export async function openMysql(port: number) {
+export async function openMysql(port: number, connectionLimit = 10) {
   const { createPool } = await import('mysql2/promise');
-  return createPool({ uri: `mysql://root@${host}:${port}/dlock_bench` });
+  return createPool({ uri: `mysql://root@${host}:${port}/dlock_bench`, connectionLimit });
+}
+
+export async function openMongodb(port: number) {
+  const { MongoClient } = await import('mongodb');
+  return new MongoClient(`mongodb://${host}:${port}/dlock?directConnection=true`).connect();
+}
+
+export async function openDynamodb(port: number) {
+  const { DynamoDB } = await import('@aws-sdk/client-dynamodb');
+  const credentials = { accessKeyId: 'none', secretAccessKey: 'none' };
+  return new DynamoDB({ region: 'local', endpoint: `http://${host}:${port}`, credentials });
 }
 
 type Json = Record<string, unknown>;

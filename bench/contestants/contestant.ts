@@ -1,10 +1,12 @@
 /** What every measure asks of a library or a bare client, so that none is measured through more code than another. */
 
-export type Server = 'redis' | 'memcached' | 'postgres' | 'mysql' | 'etcd';
+export type Server = 'redis' | 'memcached' | 'postgres' | 'mysql' | 'etcd' | 'mongodb' | 'dynamodb';
 
 /** The ports of the servers on 127.0.0.1, and a directory for locks in files. */
 export interface Addresses extends Readonly<Record<Server, number>> {
   readonly directory: string;
+  /** The connections of a pool of SQL. Default: ten, as in the clients. */
+  readonly poolSize?: number;
 }
 
 /** One library, or a bare client, on one kind of server. */
@@ -34,6 +36,8 @@ export type Ability = 'waiting' | 'processes' | 'telling';
 export interface Session {
   /** Takes a free lock and gives it back, in the cheapest way that the library documents. */
   cycle(name: string): Promise<void>;
+  /** Tries once, and resolves to whether the lock was held. Only for contestants that can renew a lock. */
+  isRefused?(name: string): Promise<boolean>;
   /** Runs `body` under the lock, and waits for it as long as necessary. */
   section(name: string, body: () => Promise<void>): Promise<void>;
   /** Takes the lock, waiting if necessary, and renews it; resolves to what gives it back. */

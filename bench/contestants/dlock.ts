@@ -1,6 +1,14 @@
 /** This library, as built, on each of its stores. */
 import { acquire, type LockStore, locked, tryAcquire } from 'dlock-js';
-import { openIoredis, openMemcached, openMysql, openNodeRedis, openPg } from './clients.js';
+import {
+  openDynamodb,
+  openIoredis,
+  openMemcached,
+  openMongodb,
+  openMysql,
+  openNodeRedis,
+  openPg,
+} from './clients.js';
 import { type Addresses, type Contestant, oneProcess, type Session } from './contestant.js';
 
 const settings = 'all defaults (ttl 30 s, renewed)';
@@ -46,13 +54,13 @@ export const dlocks: readonly Contestant[] = [
     const { MemcacheStore } = await import('dlock-js/memcache');
     return new MemcacheStore(await openMemcached(memcached));
   }),
-  dlock('pg', 'postgres', async ({ postgres }) => {
+  dlock('pg', 'postgres', async ({ postgres, poolSize }) => {
     const { PostgresStore } = await import('dlock-js/postgres');
-    return new PostgresStore(await openPg(postgres));
+    return new PostgresStore(await openPg(postgres, poolSize));
   }),
-  dlock('mysql2', 'mysql', async ({ mysql }) => {
+  dlock('mysql2', 'mysql', async ({ mysql, poolSize }) => {
     const { MysqlStore } = await import('dlock-js/mysql');
-    return new MysqlStore(await openMysql(mysql));
+    return new MysqlStore(await openMysql(mysql, poolSize));
   }),
   dlock(
     'etcd',
@@ -83,6 +91,23 @@ export const dlocks: readonly Contestant[] = [
   ),
 ];
 
+/** These take part only in the measures of load. DynamoDB is dynalite, which says little about the service's speed. */
+export const documentStores: readonly Contestant[] = [
+  dlock('mongodb', 'mongodb', async ({ mongodb }) => {
+    const { MongoStore } = await import('dlock-js/mongodb');
+    return new MongoStore((await openMongodb(mongodb)).db().collection('dlock_locks'));
+  }),
+  dlock(
+    'DynamoDB',
+    'dynamodb',
+    async ({ dynamodb }) => {
+      const { DynamoStore } = await import('dlock-js/dynamodb');
+      return new DynamoStore(await openDynamodb(dynamodb));
+    },
+    { packages: ['dynalite'] },
+  ),
+];
+
 function session(store: LockStore): Session {
   return {
     async cycle(name) {
@@ -90,6 +115,7 @@ function session(store: LockStore): Session {
       if (!lease) throw new Error(`${name} is taken`);
       await lease.release();
     },
+    isRefused: async (name) => (await tryAcquire(store, name)) === null,
     async section(name, body) {
       await locked(store, name, body, { wait: Number.POSITIVE_INFINITY });
     },

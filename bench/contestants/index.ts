@@ -2,7 +2,7 @@
 import { asyncMutex } from './async-mutex.js';
 import { bares } from './bare.js';
 import type { Ability, Contestant } from './contestant.js';
-import { dlocks } from './dlock.js';
+import { dlocks, documentStores } from './dlock.js';
 import { redisSemaphore } from './redis-semaphore.js';
 import { redlock } from './redlock.js';
 import { redlockUniversal } from './redlock-universal.js';
@@ -22,10 +22,16 @@ const all: readonly Contestant[] = [
 
 /** For a look at some of them: parts of their names, with commas between. */
 const parts = (process.env.DLOCK_BENCH_CONTESTANTS ?? '').split(',');
-export const contestants = all.filter(({ name }) => parts.some((part) => name.includes(part)));
+const isChosen = ({ name }: Contestant) => parts.some((part) => name.includes(part));
+export const contestants = all.filter(isChosen);
+
+/** The contestants of the measures of load: those that renew their locks. */
+export const underLoad = [...dlocks, ...documentStores, ...all.slice(dlocks.length)].filter(
+  (contestant) => isChosen(contestant) && !contestant.lacks.telling,
+);
 
 export function contestantNamed(name: string): Contestant {
-  const contestant = contestants.find((each) => each.name === name);
+  const contestant = [...contestants, ...underLoad].find((each) => each.name === name);
   if (!contestant) throw new RangeError(`There is no contestant ${name}`);
   return contestant;
 }

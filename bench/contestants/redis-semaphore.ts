@@ -20,6 +20,12 @@ export const redisSemaphore: Contestant = {
         if (!(await mutex.tryAcquire())) throw new Error(`${name} is taken`);
         await mutex.release();
       },
+      async isRefused(name) {
+        return !(await new Mutex(client, name, {
+          ...options,
+          acquireAttemptsLimit: 1,
+        }).tryAcquire());
+      },
       async section(name, body) {
         const mutex = new Mutex(client, name, options);
         await mutex.acquire();

@@ -1,5 +1,5 @@
 /** redlock-universal, on one server. */
-import { createLock, type Lock, NodeRedisAdapter } from 'redlock-universal';
+import { createLock, type Lock, LockAcquisitionError, NodeRedisAdapter } from 'redlock-universal';
 import { openNodeRedis } from './clients.js';
 import { type Contestant, holdWhile, ttl } from './contestant.js';
 
@@ -25,7 +25,17 @@ export const redlockUniversal: Contestant = {
     const waiting = remembered((name) =>
       createLock({ adapter, key: key(name), ttl, retryAttempts }),
     );
+    const trying = remembered((name) =>
+      createLock({ adapter, key: key(name), ttl, retryAttempts: 0 }),
+    );
     return {
+      isRefused: (name) =>
+        trying(name)
+          .acquire()
+          .then(
+            () => false,
+            (error) => error instanceof LockAcquisitionError || Promise.reject(error),
+          ),
       async cycle(name) {
         const lock = lean(name);
         await lock.release(await lock.acquire());

@@ -1,5 +1,5 @@
 /** redlock 5 beta, on one server. */
-import Redlock from 'redlock';
+import Redlock, { ExecutionError } from 'redlock';
 import { openIoredis } from './clients.js';
 import { type Contestant, holdWhile, ttl } from './contestant.js';
 
@@ -22,6 +22,11 @@ export const redlock: Contestant = {
         const lock = await locks.acquire([key(name)], ttl);
         await lock.release();
       },
+      isRefused: (name) =>
+        locks.acquire([key(name)], ttl, { retryCount: 0 }).then(
+          () => false,
+          (error) => error instanceof ExecutionError || Promise.reject(error),
+        ),
       section: (name, body) => locks.using([key(name)], ttl, body),
       hold: (name, ttl, onLost) =>
         holdWhile((body) =>

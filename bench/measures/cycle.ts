@@ -10,6 +10,7 @@ import { median, spread } from '../statistics.js';
 import { number, type Table, withSpread } from '../table.js';
 import { Worker } from '../workers.js';
 import { type Bench, interleave, type Measure } from './measure.js';
+import { proxied } from './waiters.js';
 
 const rounds = 40;
 /** Milliseconds for which one contestant runs before it is the turn of the next. */
@@ -18,8 +19,9 @@ const slice = 50;
 const warmUp = { cycles: 60_000, time: 2_500 };
 
 const patterns = [
-  { title: 'One after another', atOnce: 1 },
-  { title: '100 at once', atOnce: 100 },
+  { title: 'One after another', atOnce: 1, delay: 0 },
+  { title: 'One after another, with the server 1 ms away', atOnce: 1, delay: 1 },
+  { title: '100 at once', atOnce: 100, delay: 0 },
 ] as const;
 
 export const cycle: Measure = {
@@ -27,12 +29,16 @@ export const cycle: Measure = {
   tasks: { run },
   async run(bench) {
     const tables: Table[] = [];
-    for (const { title, atOnce } of patterns) {
+    for (const { title, atOnce, delay } of patterns) {
       const costs = new Map<Contestant, Cost[]>();
       for (const server of new Set(contestants.map((each) => each.server))) {
         bench.progress(`${title}, ${server}`);
         const here = contestants.filter((each) => each.server === server);
-        for (const [contestant, own] of await compare(bench, here, atOnce)) {
+        const way =
+          delay > 0 && here[0] ? await proxied(here[0], bench.addresses, delay) : undefined;
+        if (delay > 0 && !way) continue;
+        await using _proxy = way?.proxy;
+        for (const [contestant, own] of await compare(way ?? bench, here, atOnce)) {
           costs.set(contestant, own);
         }
       }
@@ -63,7 +69,7 @@ interface Spent {
 }
 
 async function compare(
-  { addresses }: Bench,
+  { addresses }: Pick<Bench, 'addresses'>,
   here: readonly Contestant[],
   atOnce: number,
 ): Promise<Map<Contestant, Cost[]>> {

@@ -2,6 +2,7 @@
 import { burst } from './burst.js';
 import { crowd } from './crowd.js';
 import { cycle } from './cycle.js';
+import { hotLock, overload } from './load.js';
 import { loss } from './loss.js';
 import { lostReply } from './lost-reply.js';
 import type { Measure } from './measure.js';
@@ -10,6 +11,8 @@ import { turns } from './turns.js';
 
 export const measures: { readonly [name: string]: Measure } = {
   cycle,
+  'hot-lock': hotLock,
+  overload,
   burst,
   crowd,
   turns,

@@ -4,7 +4,7 @@ import { startCountingProxy } from '../../tests/support/proxy/counting.js';
 import { memcached } from '../../tests/support/proxy/memcached.js';
 import { resp } from '../../tests/support/proxy/resp.js';
 import { type Addresses, type Contestant, type Session, ttl } from '../contestants/contestant.js';
-import { http, mysql, postgres } from '../requests.js';
+import { http, mongodb, mysql, postgres } from '../requests.js';
 import { Worker } from '../workers.js';
 
 /** How long the work under the lock takes, in milliseconds, as far as timers are that exact. */
@@ -114,13 +114,13 @@ export class Lane {
   }
 }
 
-const protocols = { redis: resp, memcached, postgres, mysql, etcd: http };
+const protocols = { redis: resp, memcached, postgres, mysql, etcd: http, mongodb, dynamodb: http };
 
 /** A proxy to the contestant's server, and the addresses that lead through it; none without a wire. */
-export async function proxied(contestant: Contestant, addresses: Addresses) {
+export async function proxied(contestant: Contestant, addresses: Addresses, delay = 0) {
   const { server } = contestant;
   if (server === 'none' || server === 'file') return undefined;
-  const proxy = await startCountingProxy(addresses[server], protocols[server]);
+  const proxy = await startCountingProxy(addresses[server], protocols[server], delay);
   return { proxy, addresses: { ...addresses, [server]: proxy.port } };
 }
 

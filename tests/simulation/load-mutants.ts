@@ -57,9 +57,9 @@ export const loadMutants: readonly Mutant[] = [
     replacement: 'isLease ? 0 :',
   },
   {
-    name: 'the tries on a lock are remembered forever',
+    name: 'the name of each lock that was tried is remembered forever',
     file: 'lease/shared-tries.ts',
     text: 'delete this.#locks[this.#key];',
-    replacement: '',
+    replacement: 'this.#locks[this.#key] = undefined;',
   },
 ];

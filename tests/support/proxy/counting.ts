@@ -1,6 +1,6 @@
 /** A proxy that only counts commands. It is fast enough for clients that poll. */
 import type { Protocol } from './protocol.js';
-import { passOn, startProxy, type TcpProxy } from './proxy.js';
+import { passOn, passOnAfter, startProxy, type TcpProxy } from './proxy.js';
 
 /** What it needs of a protocol. */
 export type Framing = Pick<Protocol, 'commandEnd'>;
@@ -10,10 +10,14 @@ export interface CountingProxy extends TcpProxy {
   readonly commands: number;
 }
 
-/** @param target the port of the server. */
+/**
+ * @param target the port of the server.
+ * @param delay is added to each round trip, in milliseconds.
+ */
 export async function startCountingProxy(
   target: number,
   protocol: Framing,
+  delay = 0,
 ): Promise<CountingProxy> {
   let commands = 0;
   const proxy = await startProxy(target, (link) => {
@@ -21,7 +25,7 @@ export async function startCountingProxy(
     link.client.on('data', (bytes: Buffer) => {
       commands += count(bytes);
     });
-    passOn(link);
+    (delay > 0 ? passOnAfter(delay) : passOn)(link);
   });
   return {
     ...proxy,

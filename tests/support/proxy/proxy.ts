@@ -87,6 +87,15 @@ export async function startProxy(
   };
 }
 
+/** The same as `passOn`, but each request takes `ms` milliseconds longer, as if the server were far away. */
+export function passOnAfter(ms: number): (link: Link) => void {
+  return ({ client, server, cut }) => {
+    for (const socket of [client, server]) socket.once('close', cut);
+    client.on('data', (bytes) => setTimeout(() => server.write(bytes), ms));
+    server.pipe(client);
+  };
+}
+
 /** Forwards all bytes in both directions. When one side ends, the other one does as well. */
 export function passOn({ client, server, cut }: Link): void {
   for (const socket of [client, server]) socket.once('close', cut);
