@@ -68,7 +68,7 @@ test('the examples run in a project made by `npm init -y`, whose modules are Com
 
 test('no version of a peer blocks an installation', () => {
   for (const [peer, range] of Object.entries(manifest.peerDependencies))
-    assert.equal(range, '*', peer);
+    assert.ok(range.endsWith(' || *'), peer);
 });
 
 test('every subpath has an entry for import and for require, each with its own types first', () => {
