@@ -11,8 +11,6 @@ export interface RedisAccess {
   readonly openSubscriber: OpenSubscriber;
   /** Whether the subscriber and the scripts always use the same server, so not in a cluster or behind Sentinel. */
   readonly hasOneServer: boolean;
-  /** Set if a request may overtake an earlier one, as over HTTP. */
-  readonly mayReorder?: true;
   /**
    * Gets the store a new connection, because the server of the present one has become a replica. Clusters and
    * Sentinel do not need this, since they tell their clients about the new master.

@@ -27,7 +27,6 @@ export function accessByFunction(send: RedisCommand): RedisAccess {
     reconnect: async () => {},
     isConnected: () => undefined,
     hasOneServer: false,
-    mayReorder: true,
   };
 }
 

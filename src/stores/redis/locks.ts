@@ -30,7 +30,7 @@ const maxBatch = 100;
 export abstract class RedisLocks implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
-  readonly ordered: boolean;
+  readonly ordered = true;
   /** A renewal on the same connection waits for about ten milliseconds behind these. */
   readonly maxAttemptsInFlight: number = 1_000;
   readonly sharesRefusals: boolean = true;
@@ -50,7 +50,6 @@ export abstract class RedisLocks implements LockStore {
     const { prefix, ttl, timeout } = readOptions(store, options, { prefix: textPrefixes });
     this.ttl = ttl;
     this.timeout = timeout;
-    this.ordered = !access.mayReorder;
     this.#prefix = prefix;
     this.#access = access;
     const batchSize = access.hasOneServer ? maxBatch : 1;

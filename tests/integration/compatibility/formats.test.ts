@@ -91,7 +91,7 @@ async function openMongodb(): Promise<Place> {
     fields: {
       held: ['_id', 'ends', 'fence', 'token'],
       released: ['_id', 'ends', 'fence'],
-      awaited: ['_id', 'ends', 'fence', 'queue', 'token'],
+      awaited: ['_id', 'calls', 'ends', 'fence', 'queue', 'token'],
     },
   };
 }

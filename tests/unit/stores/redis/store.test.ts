@@ -97,6 +97,6 @@ test('a command function gets one lock in each request, and its errors lose thei
     const shown = ['a', 'b'].map((name) => store.extend(name, token, 1_000).catch(inspect));
     for (const error of await Promise.all(shown))
       assert.match(`${error}`, /^Error: OOM(?!.*a{32})/s);
-    assert.deepEqual([send.mock.callCount(), store.ordered], [2, false]);
+    assert.equal(send.mock.callCount(), 2);
   }
 });
