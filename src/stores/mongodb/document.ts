@@ -75,7 +75,10 @@ export function placeUpdate(
   const { queue: _, ...sameHolders } = unchanged(found);
   const filter = { ...sameHolders, ...(before[0] && { 'queue.0.token': before[0].token }) };
   if (after.length > before.length) {
-    return [{ ...filter, 'queue.token': { $ne: token } }, { $push: { queue: place }, $set: { calls } }];
+    return [
+      { ...filter, 'queue.token': { $ne: token } },
+      { $push: { queue: place }, $set: { calls } },
+    ];
   }
   if (!before.some((each) => each.token === token)) return undefined;
   const own = { arrayFilters: [{ 'own.token': token }] };

@@ -123,13 +123,15 @@ const isNotPrepared = (error: unknown) => ['26000', '42P05'].includes(sqlStateOf
 function queryOfPg(client: PgClient, limit: number): PostgresQuery {
   let prepares = true;
   return async (text, values) => {
-    const query = { text, values, query_timeout: limit };
-    if (!prepares) return client.query(query);
-    return client.query({ name: nameOf(text), ...query }).catch((error) => {
-      if (!isNotPrepared(error)) throw error;
-      prepares = false;
-      return client.query(query);
-    });
+    if (prepares) {
+      try {
+        return await client.query({ name: nameOf(text), text, values, query_timeout: limit });
+      } catch (error) {
+        if (!isNotPrepared(error)) throw error;
+        prepares = false;
+      }
+    }
+    return client.query({ text, values, query_timeout: limit });
   };
 }
 

@@ -6,6 +6,12 @@ export function booleanColumn(value: unknown): boolean {
   return parseBoolean(value === 't' || value === 'f' ? value === 't' : value);
 }
 
+/** The usual releases return a row only if they succeed. It has the single column `told`. */
+export function isReleased(row: object): true {
+  if ('told' in Object(row)) return true;
+  throw unexpected(row);
+}
+
 /** Clients return the same column as a number, as text or as a BigInt, depending on their settings. */
 export function numberOf(value: unknown): number {
   const isInDigits = typeof value === 'bigint' || (typeof value === 'string' && value !== '');

@@ -11,12 +11,12 @@ import type { Attempt, LockStore, News, Query } from '../../store.js';
 import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/options.js';
 import { unexpected } from '../shared/replies.js';
 import { checkMarkedRequest } from '../shared/requests.js';
-import { sha256 } from '../shared/sha256.js';
 import { attemptsFor } from '../shared/sql/connections.js';
 import { Sweep } from '../shared/sweep.js';
 import { accessTo, type PostgresAccess } from './access.js';
-import { booleanColumn, numberOf } from './answers.js';
+import { booleanColumn, isReleased, numberOf } from './answers.js';
 import type { PgListener, PostgresClient } from './clients.js';
+import { Keys } from './keys.js';
 import { PostgresListener } from './listener.js';
 import { idOf, Queue } from './queue.js';
 import { Relay, type Successor } from './relay.js';
@@ -66,7 +66,7 @@ export class PostgresStore implements LockStore {
   readonly maxAttemptsInFlight: number;
   readonly sharesRefusals: boolean;
   readonly #access: PostgresAccess;
-  readonly #prefix: string;
+  readonly #keys: Keys;
   readonly #channel: string;
   readonly #table: Table;
   readonly #queue: Queue;
@@ -88,7 +88,7 @@ export class PostgresStore implements LockStore {
     this.maxAttemptsInFlight = attemptsFor(this.#access);
     this.sharesRefusals = usesOneDatabase;
     this.#relay = usesOneDatabase ? new Relay(timeout) : undefined;
-    this.#prefix = prefix;
+    this.#keys = new Keys(prefix);
     this.#table = new Table(query, table, timeout);
     this.#queue = new Queue(this.#table);
     this.#sweep = new Sweep(async () => booleanColumn((await this.#table.run('sweep'))[0]?.more));
@@ -114,7 +114,9 @@ export class PostgresStore implements LockStore {
   async acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {
     checkMarkedRequest('acquire', token, ttl);
     const successor = { token, ttl };
-    const [key, shownName] = this.#lock(name);
+    const lock = this.#keys.of(name);
+    const { key, shownName } = lock;
+    lock.isShared = false;
     const joined = await this.#relay?.join(key, successor);
     const passed = joined ?? (await this.#takeReserved(key, successor));
     if (passed !== undefined) return { granted: true, fence: passed };
@@ -139,7 +141,9 @@ export class PostgresStore implements LockStore {
     patience?: number,
   ): Promise<Attempt> {
     checkMarkedRequest('acquire', token, ttl);
-    const [key, shownName] = this.#lock(name);
+    const lock = this.#keys.of(name);
+    const { key, shownName } = lock;
+    lock.isShared = true;
     await this.#relay?.settled(key);
     const request = { key, shownName, token, ttl, limit };
     return this.#queue.acquire(request, patience ?? 0, this.#listener?.mailbox);
@@ -153,25 +157,30 @@ export class PostgresStore implements LockStore {
 
   async extend(name: string, token: string, ttl: number): Promise<boolean> {
     checkMarkedRequest('extend', token, ttl);
-    const [row] = await this.#table.run('extend', this.#key(name), token, `${ttl}`);
+    const [row] = await this.#table.run('extend', this.#keys.of(name).key, token, `${ttl}`);
     return booleanColumn(row?.ours);
   }
 
   async release(name: string, token: string, heir?: string): Promise<boolean> {
     checkMarkedRequest('release', token, 0);
-    const key = this.#key(name);
+    const { key, isShared } = this.#keys.of(name);
     this.#queue.forget(key, token);
     this.#sweep.begin();
-    const release = () => this.#release(key, token, heir);
+    const release = () => this.#release(isShared ? 'releaseShared' : 'release', key, token, heir);
     if (!this.#relay) return release();
     const pass = (to: Successor) => this.#queue.pass(key, token, to, heir && idOf(heir));
     return this.#relay.release(key, { heir, pass, release });
   }
 
-  async #release(key: string, token: string, heir: string | undefined): Promise<boolean> {
+  async #release(
+    usual: 'release' | 'releaseShared',
+    key: string,
+    token: string,
+    heir: string | undefined,
+  ): Promise<boolean> {
     if (heir === undefined) {
-      const [row] = await this.#table.run('release', key, token, this.#channel);
-      if (row) return booleanColumn(row.ours);
+      const [row] = await this.#table.run(usual, key, token, this.#channel);
+      if (row) return isReleased(row);
     }
     if (heir !== undefined) this.#queue.reserved(key, heir);
     const ids = [idOf(token), heir === undefined ? '' : idOf(heir)];
@@ -181,12 +190,12 @@ export class PostgresStore implements LockStore {
 
   /** At the isolation level REPEATABLE READ, it fails with a serialization error if the lock has changed meanwhile. */
   record(query: Query, name: string, token: string, heir: string, ttl: number): Promise<boolean> {
-    return this.#table.pass(query, this.#key(name), token, heir, `${ttl}`);
+    return this.#table.pass(query, this.#keys.of(name).key, token, heir, `${ttl}`);
   }
 
   async watch(name: string, wake: (news?: News) => void): Promise<AsyncDisposable> {
     if (!this.#listener) throw new Error('This client cannot listen');
-    const [key, shownName] = this.#lock(name);
+    const { key, shownName } = this.#keys.of(name);
     const watch = await this.#listener.watch(key, wake);
     try {
       // A client that has lost its server may hold the request back forever.
@@ -201,16 +210,5 @@ export class PostgresStore implements LockStore {
 
   settled(): Promise<void> {
     return this.#sweep.settled();
-  }
-
-  /** A hash: text cannot hold every name, an index no long ones, and a collation may take two names for the same. */
-  #key(name: string): string {
-    return sha256(this.#prefix + name);
-  }
-
-  /** The key, and the name for people who read the table: short, and in ASCII, which any encoding can store. */
-  #lock(name: string): [key: string, shown: string] {
-    const text = (this.#prefix + name).slice(0, 100);
-    return [this.#key(name), text.replace(/[^ -~]/g, '?')];
   }
 }

@@ -96,44 +96,52 @@ WITH extended AS (
 SELECT count(*) = 1 AS ours FROM extended`;
 }
 
+const tell = (mailbox: string, ms: number) =>
+  `pg_notify(${mailbox}, '${ms} ' || encode(key, 'hex'))`;
+const tellWatchers = `WHEN awaited > statement_timestamp() THEN num_nonnulls(${tell('channel', -1)})`;
+const released = `(SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS mine, CAST($3 AS text) AS channel) AS released`;
+
 /**
- * Releases the lock in the usual cases: the queue is empty; or the token holds the lock exclusively, the first in the
- * queue wants it exclusively, too, and that place has not expired.
+ * Releases an exclusive lock in the usual cases: the queue is empty, or the first in the queue wants the lock
+ * exclusively, too, and that place has not expired.
  *
  * Parameters: key, token, channel, timeout. Returns no row in all other cases; then run `releaseQueued`.
  *
- * It has no CTE and no join, since the server would set up those nodes of the plan for each release.
+ * It has no CTE, no join and nothing for shared locks, since the server would set up those nodes of the plan for each release.
  */
 export function release(table: string): string {
-  const isShared = `token = '>shared'`;
-  const rest = `nullif(holders - mine, '{}')`;
-  const tell = (mailbox: string, ms: number) =>
-    `pg_notify(${mailbox}, '${ms} ' || encode(key, 'hex'))`;
   const backup = `queue -> least(jsonb_array_length(queue) - 1, ${backupWaiterOffset})`;
   return `
-  UPDATE ${table} SET
-    token = CASE WHEN ${isShared} THEN CASE WHEN ${rest} IS NULL THEN '' ELSE token END
-      WHEN queue -> 0 ->> 3 = '${nobody}' THEN ''
-      ELSE coalesce('>' || (queue -> 0 ->> 0), '') END,
-    ends = CASE
-      WHEN ${isShared} AND ${rest} IS NOT NULL THEN (
-        SELECT to_timestamp(max(CAST(value ->> 0 AS float8)) / 1000) FROM jsonb_each(${rest}))
-      WHEN queue IS NULL THEN statement_timestamp()
-      ELSE statement_timestamp() + interval '${reservationTtl} ms' END,
-    holders = CASE WHEN ${isShared} THEN ${rest} ELSE queue -> 0 END,
-    queue = nullif(queue - 0, '[]')
-  FROM (
-    SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS mine, CAST($3 AS text) AS channel, ${now} AS now
-  ) AS released
-  WHERE key = id AND ${setLockTimeout('$4')} <> '' AND ends > statement_timestamp() AND CASE
-    WHEN ${isShared} THEN queue IS NULL AND CAST(holders -> mine ->> 0 AS float8) > now
-    ELSE token = mine AND (queue IS NULL OR queue -> 0 ->> 2 = '1' AND CAST(queue -> 0 ->> 1 AS float8) > now) END
-  RETURNING true AS ours, CASE
-    WHEN holders IS NOT NULL AND token <> '>shared' THEN num_nonnulls(
-      ${tell('holders ->> 3', 0)},
-      CASE WHEN queue IS NOT NULL THEN ${tell('queue -> 0 ->> 3', alarms[0])} END,
-      CASE WHEN queue -> 1 IS NOT NULL THEN ${tell(`${backup} ->> 3`, alarms[1])} END)
-    WHEN awaited > statement_timestamp() THEN num_nonnulls(${tell('channel', -1)}) END AS told`;
+UPDATE ${table} SET
+  token = CASE WHEN queue -> 0 ->> 3 = '${nobody}' THEN '' ELSE coalesce('>' || (queue -> 0 ->> 0), '') END,
+  ends = CASE WHEN queue IS NULL THEN statement_timestamp()
+    ELSE statement_timestamp() + interval '${reservationTtl} ms' END,
+  holders = queue -> 0,
+  queue = nullif(queue - 0, '[]')
+FROM ${released}
+WHERE key = id AND token = mine AND ends > statement_timestamp() AND ${setLockTimeout('$4')} <> ''
+  AND (queue IS NULL OR queue -> 0 ->> 2 = '1' AND CAST(queue -> 0 ->> 1 AS float8) > ${now})
+RETURNING CASE
+  WHEN holders IS NOT NULL THEN num_nonnulls(
+    ${tell('holders ->> 3', 0)},
+    CASE WHEN queue IS NOT NULL THEN ${tell('queue -> 0 ->> 3', alarms[0])} END,
+    CASE WHEN queue -> 1 IS NOT NULL THEN ${tell(`${backup} ->> 3`, alarms[1])} END)
+  ${tellWatchers} END AS told`;
+}
+
+/** The same for a shared lock whose queue is empty. */
+export function releaseShared(table: string): string {
+  const rest = `nullif(holders - mine, '{}')`;
+  return `
+UPDATE ${table} SET
+  token = CASE WHEN ${rest} IS NULL THEN '' ELSE token END,
+  ends = coalesce(
+    (SELECT to_timestamp(max(CAST(value ->> 0 AS float8)) / 1000) FROM jsonb_each(${rest})), statement_timestamp()),
+  holders = ${rest}
+FROM ${released}
+WHERE key = id AND token = '>shared' AND ends > statement_timestamp() AND ${setLockTimeout('$4')} <> ''
+  AND queue IS NULL AND CAST(holders -> mine ->> 0 AS float8) > ${now}
+RETURNING CASE ${tellWatchers} END AS told`;
 }
 
 /**

@@ -6,7 +6,17 @@ import type { PostgresQuery } from './clients.js';
 import { noSuchTable, rolledBack, sqlStateOf } from './errors.js';
 import { acquireQueued, readPlace, releaseQueued } from './queue-statements.js';
 import { createTable, quotedTable } from './schema.js';
-import { acquire, extend, notify, pass, relay, release, sweep, watch } from './statements.js';
+import {
+  acquire,
+  extend,
+  notify,
+  pass,
+  relay,
+  release,
+  releaseShared,
+  sweep,
+  watch,
+} from './statements.js';
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -17,6 +27,7 @@ const statements = {
   extend,
   relay,
   release,
+  releaseShared,
   releaseQueued,
   watch,
   notify,

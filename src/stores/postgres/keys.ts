@@ -1,0 +1,38 @@
+/** The key and the name of a lock in the table. */
+import { sha256 } from '../shared/sha256.js';
+
+interface LockKey {
+  /** A hash: text cannot hold every name, an index no long ones, and a collation may take two names for the same. */
+  readonly key: string;
+  readonly shownName: string;
+  /** Whether the last attempt was to share the lock. It only chooses which statement a release tries first. */
+  isShared: boolean;
+}
+
+/** Hashing a name takes a tenth of a request's processor time. So this many short names are remembered. */
+const mostNames = 1_000;
+const longestName = 1_000;
+
+export class Keys {
+  readonly #prefix: string;
+  readonly #recent = new Map<string, LockKey>();
+
+  constructor(prefix: string) {
+    this.#prefix = prefix;
+  }
+
+  of(name: string): LockKey {
+    const known = this.#recent.get(name);
+    if (known) return known;
+    const whole = this.#prefix + name;
+    const lock = { key: sha256(whole), shownName: shownNameOf(whole), isShared: false };
+    if (this.#recent.size === mostNames) this.#recent.clear();
+    if (name.length <= longestName) this.#recent.set(name, lock);
+    return lock;
+  }
+}
+
+/** For people who read the table: short, and in ASCII, which any encoding can store. */
+function shownNameOf(text: string): string {
+  return text.slice(0, 100).replace(/[^ -~]/g, '?');
+}
