@@ -26,4 +26,4 @@ export type { Lease } from './lease/lease.js';
 export type { Leases } from './lease/leases.js';
 export type { AcquireOptions, LeadOptions, LeaseOptions, OnceOptions } from './lease/options.js';
 export type { LeaseTicket } from './lease/ticket.js';
-export type { Attempt, LockStore, News, Query } from './store.js';
+export type { Attempt, LeaseOwner, LockStore, News, Query } from './store.js';

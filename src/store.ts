@@ -54,6 +54,12 @@ export interface LockStore {
   readonly sharesRefusals?: boolean | undefined;
 
   /**
+   * Set by a store that records who holds a lock: the `label` that `extend` gets, or true for the host name and the
+   * process id. The first renewal of a lease then comes within ten seconds. Default: false.
+   */
+  readonly ownerLabel?: string | boolean | undefined;
+
+  /**
    * Gives the lock to `token` for `ttl` milliseconds (rounded up to what the store can represent) if nobody holds it,
    * in one atomic step. A token that already holds the lock is granted it again, with the same fence and expiry: so the
    * core can repeat a request whose reply was lost.
@@ -97,8 +103,16 @@ export interface LockStore {
    *
    * `limit` is the one with which the token acquired the lock. A store made of other stores needs it to take the lock
    * again in a store that has lost it; all other stores ignore it.
+   *
+   * `owner` is given only to a store with an `ownerLabel`, and not with every extension.
    */
-  extend(name: string, token: string, ttl: number, limit?: number): Promise<boolean>;
+  extend(
+    name: string,
+    token: string,
+    ttl: number,
+    limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean>;
 
   /**
    * Frees the lock if `token` still holds it, in one atomic step. Resolves to false if it does not; then nothing was
@@ -134,6 +148,14 @@ export interface LockStore {
    * Resolves once the store's own background work has ended, such as deleting what is no longer used. Optional.
    */
   settled?: (() => Promise<void>) | undefined;
+}
+
+/** Who holds a lease, for people who look at the store. */
+export interface LeaseOwner {
+  /** Such as `web-3 pid 4711`. */
+  readonly label: string;
+  /** When the process got the lease, by its own clock, in milliseconds since 1970. */
+  readonly since: number;
 }
 
 /**

@@ -17,6 +17,7 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../lease/options.js';
+import { ownerOf } from '../lease/owner.js';
 import { type Lock, LockRequest, storeError } from '../lease/request.js';
 import { deadlineOf } from '../lease/state.js';
 import { type LeaseTicket, readTicket } from '../lease/ticket.js';
@@ -104,12 +105,14 @@ export async function adopt(
   const start = now();
   const request = new LockRequest({ store, name }, token, resolved);
   request.fence = fence;
+  // At once, or the store would still show the last holder. But an earlier try may have failed because of it.
+  const owner = extensionsOf.has(token) ? undefined : ownerOf(store, 0);
   const extensions = earlierExtensions(token);
   request.extensions = extensions;
   // Renewals by the last holder may still arrive, too.
   extensions.add(ttl, { end: clock.monotonic() + timeout });
   request.life = extensions.certainLife(resolved.ttl);
-  const ours = await request.extend(resolved.ttl, timeout, signal);
+  const ours = await request.extend(resolved.ttl, timeout, signal, owner);
   if (!ours) return null;
   if (deadlineOf(start, request.life) > now()) return granted(request, start, resolved);
   throw storeError(request, 'extend', tooLate(request.life));

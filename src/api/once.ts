@@ -4,7 +4,7 @@ import { readTime } from '../base/arguments.js';
 import { clock, pause } from '../base/clock.js';
 import type { WithDurations } from '../base/duration.js';
 import { LeaseLostError, StoreError } from '../base/errors.js';
-import { lockNamed, periodLock } from '../base/names.js';
+import { doneToken, lockNamed, periodLock } from '../base/names.js';
 import { periodWarning } from '../base/periods.js';
 import { warnOnce } from '../base/warnings.js';
 import { attempt, inTime } from '../lease/attempt.js';
@@ -23,12 +23,6 @@ import type { LockStore } from '../store.js';
 import { acquireInLine } from './acquire.js';
 import { type Outcome, runUnder } from './locked.js';
 import { checkRecording, PeriodRun, type Run } from './run.js';
-
-/**
- * The token that holds the lock of a period that is done. It is the same everywhere, so that any process can tell a
- * period that is done from one that is running, or whose runner has died.
- */
-const doneToken = 'done';
 
 /** By how much a store may exceed the ttl of a lock, in milliseconds: Memcached counts whole seconds. */
 const rounding = 3_000;

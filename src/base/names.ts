@@ -7,6 +7,12 @@ import { shown } from './shown.js';
  */
 const ofPeriod = '\0\0';
 
+/**
+ * The token that holds the lock of a period that is done. It is the same everywhere, so that any process can tell a
+ * period that is done from one that is running, or whose runner has died.
+ */
+export const doneToken = 'done';
+
 /** In characters. A name of 50 MB is surely a mistake, and would keep a server busy for seconds. */
 const longest = 1_000_000;
 
@@ -40,9 +46,18 @@ export function periodLock(name: string, period: string): string {
   return ofPeriod + JSON.stringify([name, period]);
 }
 
+export function isPeriodLock(name: string): boolean {
+  return name.startsWith(ofPeriod);
+}
+
+/** What the names of all periods of the lock `name` begin with. */
+export function periodsOf(name: string): string {
+  return periodLock(name, '').slice(0, -'"]'.length);
+}
+
 /** The caller's name of the lock, and the period if `name` is that of a period. */
 export function partsOf(name: string): { lock: string; period?: string } {
-  if (!name.startsWith(ofPeriod)) return { lock: name };
+  if (!isPeriodLock(name)) return { lock: name };
   try {
     const [lock, period] = JSON.parse(name.slice(ofPeriod.length));
     return { lock, period };
@@ -53,7 +68,7 @@ export function partsOf(name: string): { lock: string; period?: string } {
 
 /** A lock for messages: quoted, with control characters escaped, and cut if it is long. */
 export function lockNamed(name: unknown, period?: string): string {
-  const isPeriod = typeof name === 'string' && name.startsWith(ofPeriod);
+  const isPeriod = typeof name === 'string' && isPeriodLock(name);
   const parts = isPeriod ? partsOf(name) : { lock: name, period };
   return `lock ${shown(parts.lock)}${parts.period === undefined ? '' : `, period ${shown(parts.period)}`}`;
 }

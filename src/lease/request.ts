@@ -9,7 +9,7 @@ import { publish, type Subject } from '../base/events.js';
 import { giveBack, PendingExtensions, PendingRequests } from '../base/give-back.js';
 import { lockNamed, partsOf } from '../base/names.js';
 import { TimeLimit } from '../base/time-limit.js';
-import type { Attempt, LockStore } from '../store.js';
+import type { Attempt, LeaseOwner, LockStore } from '../store.js';
 import { type Caller, NotSent, whenAdmitted, withdrawn } from './admission.js';
 import { inBackground } from './background.js';
 import { releaseInLine } from './release-line.js';
@@ -106,8 +106,13 @@ export class LockRequest implements Lock {
     return !Number.isNaN(this.sentAt);
   }
 
-  async extend(ttl: number, timeout?: number, signal?: AbortSignal): Promise<boolean> {
-    const answer = this.#extend(ttl);
+  async extend(
+    ttl: number,
+    timeout?: number,
+    signal?: AbortSignal,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
+    const answer = this.#extend(ttl, owner);
     try {
       return await this.#ask('extend', () => answer, timeout, signal);
     } catch (error) {
@@ -169,9 +174,12 @@ export class LockRequest implements Lock {
     return { granted: expected(granted, answer, areNumbers), retryAfter, placeFor, ahead, holder };
   }
 
-  async #extend(ttl: number): Promise<boolean> {
+  async #extend(ttl: number, owner: LeaseOwner | undefined): Promise<boolean> {
     this.#longest = Math.max(this.#longest, ttl);
-    const answer = await this.store.extend(this.name, this.token, ttl, this.limit);
+    const { store, name, token, limit } = this;
+    const answer = await (owner
+      ? store.extend(name, token, ttl, limit, owner)
+      : store.extend(name, token, ttl, limit));
     return expected(answer, answer);
   }
 

@@ -8,8 +8,10 @@ import type { LeaseLostError } from '../base/errors.js';
 import { publish } from '../base/events.js';
 import { lockNamed } from '../base/names.js';
 import { warn } from '../base/warnings.js';
+import type { LeaseOwner } from '../store.js';
 import { type LocalLease, LocalLock } from './local-locks.js';
 import { expired, givenAway, heldTooLong, notOurs } from './losses.js';
+import { ownerOf } from './owner.js';
 import type { LockRequest } from './request.js';
 
 /**
@@ -34,6 +36,9 @@ function renewalAfter(start: Moment, ttl: number): Moment {
   return due - (due % Math.min(50, ttl / 100));
 }
 
+/** Until the store has the owner, a lease is renewed as if its ttl were at most this: so within ten seconds. */
+const longestUnnamed = 29_000;
+
 export class LeaseState implements LocalLease {
   static readonly #collected = new FinalizationRegistry<LeaseState>((state) => state.#forget());
 
@@ -53,6 +58,8 @@ export class LeaseState implements LocalLease {
   #extension: Promise<void> | undefined;
   /** Why the last extension failed, if it did. */
   #trouble: unknown;
+  /** Set by the first extension that tells the store the owner. */
+  #owner: LeaseOwner | undefined;
   /** The caller's `HeldLease`, until the first renewal. From then on nothing here may keep it alive: see `#renew`. */
   #handle: WeakKey | undefined;
   #loss: LeaseLostError | undefined;
@@ -66,7 +73,7 @@ export class LeaseState implements LocalLease {
     this.ttl = request.ttl;
     this.deadline = deadlineOf(request.since, request.life);
     this.#isRenewed = isRenewed;
-    this.#renewAt = renewalAfter(request.since, request.life);
+    this.#renewAt = this.#nextRenewal(request.since, request.life);
     this.#handle = handle;
     this.#setAlarm();
     // At the end, so that no lease is registered if something above throws.
@@ -211,7 +218,7 @@ export class LeaseState implements LocalLease {
     // If this fails, try again soon.
     this.#renewAt = start + ttl / 12;
     try {
-      const ours = await this.request.extend(asked, timeout);
+      const ours = await this.request.extend(asked, timeout, undefined, this.#ownerToSend(start));
       if (!ours && this.#phase === 'held') this.lose();
     } catch (error) {
       this.#trouble = error;
@@ -220,8 +227,21 @@ export class LeaseState implements LocalLease {
     this.assertHeld();
     this.#trouble = undefined;
     this.deadline = deadlineOf(start, Math.min(life, asked));
-    this.#renewAt = renewalAfter(start, life);
+    this.#renewAt = this.#nextRenewal(start, life);
     publish('renewed', this.request, (time) => ({ ttl: asked, latency: time - start }));
+  }
+
+  /** None for a lease that may still be short, and none after a failure, which the owner may have caused. */
+  #ownerToSend(present: Moment): LeaseOwner | undefined {
+    const heldFor = present - this.request.since;
+    if (this.#trouble || heldFor < Math.min(this.ttl / 4, 1_000)) return undefined;
+    this.#owner ??= ownerOf(this.request.store, heldFor);
+    return this.#owner;
+  }
+
+  #nextRenewal(start: Moment, life: number): Moment {
+    const isUnnamed = this.request.store.ownerLabel && !this.#owner;
+    return renewalAfter(start, isUnnamed ? Math.min(life, longestUnnamed) : life);
   }
 
   get #renewalDue(): Moment {

@@ -1,5 +1,11 @@
 /** The steps from a URL to a store: a target is loaded, and a loaded store is connected. */
-import type { LockStore, Query } from '../index.js';
+import type { Collection } from 'mongodb';
+import type { Pool as MysqlPool } from 'mysql2/promise';
+import type { Pool } from 'pg';
+import type { LockStore, Query, WithDurations } from '../index.js';
+import type { EtcdStoreOptions } from '../stores/etcd/index.js';
+import type { MemcacheClient } from '../stores/memcache/index.js';
+import type { Host } from './hosts.js';
 import type { OpenStoreOptions } from './options.js';
 import type { Scheme, StoreUrl } from './url.js';
 
@@ -42,9 +48,27 @@ export interface LoadedStore {
 /** A store whose client reconnects by itself from now on. */
 export interface Connection {
   readonly store: LockStore;
+  /** Absent for `memory:`. */
+  readonly server?: ServerAccess;
   /** Closes the client, if the store has one. */
   close?(): unknown;
 }
+
+/** The way to a store's data, for `dlock --status` and `dlock --break`. */
+export type ServerAccess =
+  | { readonly kind: 'redis'; readonly client: object }
+  | { readonly kind: 'postgres'; readonly pool: Pool; readonly table: string | undefined }
+  | { readonly kind: 'mysql'; readonly pool: MysqlPool; readonly table: string | undefined }
+  | { readonly kind: 'mongodb'; readonly collection: Collection }
+  | { readonly kind: 'dynamodb'; readonly client: object; readonly table: string }
+  | {
+      readonly kind: 'etcd';
+      readonly endpoints: string[];
+      readonly options: WithDurations<EtcdStoreOptions>;
+    }
+  | { readonly kind: 'memcached'; readonly client: MemcacheClient; readonly address: Host }
+  | { readonly kind: 'file'; readonly directory: string }
+  | { readonly kind: 'quorum'; readonly members: readonly Pick<LoadedStore, 'connect'>[] };
 
 /** For a store that needs no preparation: its client, if it has one, connects for the first request. */
 export function ready(connection: Connection): LoadedStore {

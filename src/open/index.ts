@@ -45,7 +45,7 @@ export async function openStore(
   const must = requirements('openStore');
   const text = typeof url === 'string' || url instanceof URL ? `${url}`.trim() : '';
   must(TypeError, text !== '', 'The URL', 'name a store, such as redis://host or memory:', url);
-  checkOptions('openStore', options, ['prefix', 'ttl', 'timeout', 'createTable']);
+  checkOptions('openStore', options, ['prefix', 'ttl', 'timeout', 'owner', 'createTable']);
   const { createTable = true } = options;
   must(TypeError, typeof createTable === 'boolean', 'createTable', 'be a boolean', createTable);
   return loadStore(targetsOf(text), options);

@@ -17,7 +17,7 @@ export async function loadStore(
   const { QuorumStore } = await import('../stores/quorum/index.js');
   const store = new QuorumStore(members, { ttl: options.ttl, timeout: options.timeout });
   const close = () => Promise.all(members.map((member) => member.close()));
-  return new ManagedStore(ready({ store, close }));
+  return new ManagedStore(ready({ store, server: { kind: 'quorum', members }, close }));
 }
 
 async function loadOne({ load, secrets }: StoreTarget, options: OpenStoreOptions) {

@@ -18,6 +18,7 @@ export class ManagedStore implements Required<LockStore> {
   readonly limits: LockStore['limits'];
   readonly maxAttemptsInFlight: LockStore['maxAttemptsInFlight'];
   readonly sharesRefusals: LockStore['sharesRefusals'];
+  readonly ownerLabel: LockStore['ownerLabel'];
   readonly acquire: LockStore['acquire'];
   readonly acquireShared: LockStore['acquireShared'];
   readonly extend: LockStore['extend'];
@@ -44,6 +45,7 @@ export class ManagedStore implements Required<LockStore> {
     this.limits = template.limits;
     this.maxAttemptsInFlight = template.maxAttemptsInFlight;
     this.sharesRefusals = template.sharesRefusals;
+    this.ownerLabel = template.ownerLabel;
     this.acquire = this.#forward('acquire');
     this.acquireShared = this.#forward('acquireShared');
     this.extend = this.#forward('extend');

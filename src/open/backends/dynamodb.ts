@@ -28,7 +28,10 @@ interface Sdk {
 
 export const dynamodb: Backend = {
   schemes: [scheme],
-  async load({ hosts: [region], path: table, credentials, parameters }, { prefix, ttl, timeout }) {
+  async load(
+    { hosts: [region], path: table, credentials, parameters },
+    { prefix, ttl, timeout, owner },
+  ) {
     if (credentials.username || credentials.password) {
       throw new UsageError(
         'a dynamodb:// URL holds no credentials: dlock finds them where the AWS CLI does, such as in AWS_PROFILE',
@@ -44,7 +47,11 @@ export const dynamodb: Backend = {
     });
     // Older versions take the options of the handler for a handler.
     if (!client.config.requestHandler.handle) throw tooOld(sdk, '3.521');
-    const store = new DynamoStore(client, { table, ttl, timeout });
-    return ready({ store, close: () => client.destroy() });
+    const store = new DynamoStore(client, { table, ttl, timeout, owner });
+    return ready({
+      store,
+      server: { kind: 'dynamodb', client, table },
+      close: () => client.destroy(),
+    });
   },
 };

@@ -24,7 +24,7 @@ const secure: Scheme = {
 
 export const etcd: Backend = {
   schemes: [plain, secure],
-  async load({ scheme, hosts, credentials, parameters }, { prefix, ttl, timeout }) {
+  async load({ scheme, hosts, credentials, parameters }, { prefix, ttl, timeout, owner }) {
     const { username: user, password } = credentials;
     if ((user === undefined) !== (password === undefined)) {
       throw new UsageError('the URL of etcd names a user and a password, or neither');
@@ -33,7 +33,10 @@ export const etcd: Backend = {
     const protocol = scheme === 'etcds' ? 'https' : 'http';
     const endpoints = hosts.map((host) => `${protocol}://${hostAndPort(host)}`);
     const { EtcdStore } = await import('../../stores/etcd/index.js');
-    const options = { prefix, ttl, timeout, user, password, tls: tls() };
-    return ready({ store: new EtcdStore(endpoints, options) });
+    const options = { prefix, ttl, timeout, owner, user, password, tls: tls() };
+    return ready({
+      store: new EtcdStore(endpoints, options),
+      server: { kind: 'etcd', endpoints, options },
+    });
   },
 };

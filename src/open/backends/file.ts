@@ -11,10 +11,13 @@ export function directoryTarget(path: string): StoreTarget {
     name: pathToFileURL(path).href,
     skipped: [],
     identities: () => [identityOfFile(path)],
-    async load({ prefix, ttl, timeout }) {
+    async load({ prefix, ttl, timeout, owner }) {
       refusePrefix(prefix, 'a directory', 'directory');
       const { FileStore } = await import('../../stores/file/index.js');
-      return ready({ store: new FileStore(path, { ttl, timeout }) });
+      return ready({
+        store: new FileStore(path, { ttl, timeout, owner }),
+        server: { kind: 'file', directory: path },
+      });
     },
   };
 }

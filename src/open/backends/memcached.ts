@@ -13,7 +13,7 @@ const scheme: Scheme = {
 
 export const memcached: Backend = {
   schemes: [scheme],
-  async load({ hosts: [address], credentials }, { prefix, ttl, timeout }) {
+  async load({ hosts: [address], credentials }, { prefix, ttl, timeout, owner }) {
     if (!address || credentials.username || credentials.password) {
       throw new UsageError(`dlock cannot log in to Memcached: its URL is ${scheme.form}`);
     }
@@ -22,8 +22,12 @@ export const memcached: Backend = {
     if (!MemcacheClient) throw tooOld('memcache-client', '1');
     const server = new Address(address.host, address.port) as unknown as string;
     const client = new MemcacheClient({ server: { server }, connectTimeout });
-    const store = new MemcacheStore(client, { prefix, ttl, timeout });
-    return ready({ store, close: () => client.shutdown() });
+    const store = new MemcacheStore(client, { prefix, ttl, timeout, owner });
+    return ready({
+      store,
+      server: { kind: 'memcached', client, address },
+      close: () => client.shutdown(),
+    });
   },
 };
 

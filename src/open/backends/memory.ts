@@ -6,8 +6,8 @@ export const memoryTarget: StoreTarget = {
   skipped: [],
   identities: () => [],
   // Ignores a prefix, so that tests can replace just the URL. No other store shares these locks.
-  async load({ ttl, timeout }) {
+  async load({ ttl, timeout, owner }) {
     const { MemoryStore } = await import('../../stores/memory/index.js');
-    return ready({ store: new MemoryStore({ ttl, timeout }) });
+    return ready({ store: new MemoryStore({ ttl, timeout, owner }) });
   },
 };

@@ -34,7 +34,7 @@ const srv: Scheme = {
 
 export const mongodb: Backend = {
   schemes: [plain, srv],
-  async load(url, { prefix, ttl, timeout, createTable = true }) {
+  async load(url, { prefix, ttl, timeout, owner, createTable = true }) {
     refusePrefix(prefix, 'MongoDB', 'collection, with ?collection=');
     const { MongoStore, indexes } = await import('../../stores/mongodb/index.js');
     const library = await loadClient('mongodb');
@@ -52,7 +52,8 @@ export const mongodb: Backend = {
       }
     };
     const locksOf = (client: MongoClient) => client.db(url.path || 'test').collection(collection);
-    const storeOver = (client: MongoClient) => new MongoStore(locksOf(client), { ttl, timeout });
+    const storeOver = (client: MongoClient) =>
+      new MongoStore(locksOf(client), { ttl, timeout, owner });
     const prepare = async (client: MongoClient) => {
       await client.connect();
       if (createTable) await locksOf(client).createIndexes(indexes()).catch(unlessHarmless);
@@ -64,7 +65,8 @@ export const mongodb: Backend = {
         const client = createClient();
         try {
           await within(connectTimeout, 'not connected', prepare(client));
-          return { store: storeOver(client), close: () => client.close() };
+          const server = { kind: 'mongodb', collection: locksOf(client) } as const;
+          return { store: storeOver(client), server, close: () => client.close() };
         } catch (cause) {
           client.close().catch(() => {});
           throw new UnusableStore(reasonOf(cause), { cause });

@@ -37,7 +37,7 @@ const noTls = 'HANDSHAKE_NO_SSL_SUPPORT';
 
 export const mysql: Backend = {
   schemes: [scheme],
-  async load(url, { prefix, ttl, timeout, createTable: mayCreateTable = true }) {
+  async load(url, { prefix, ttl, timeout, owner, createTable: mayCreateTable = true }) {
     const { table, connect_timeout } = url.parameters;
     const readTlsOptions = tlsOptionsOf(url);
     const connectTimeout = connectTimeoutOf(connect_timeout);
@@ -47,7 +47,7 @@ export const mysql: Backend = {
     const config = { ...configOf(url), connectTimeout };
     const create = (ssl?: SslOptions) => {
       const pool = createPool({ ...config, ...(ssl && { ssl }) });
-      const store = new MysqlStore(pool, { table, ttl, timeout });
+      const store = new MysqlStore(pool, { table, ttl, timeout, owner });
       const seconds = Math.ceil(store.timeout / 1_000);
       const limits = `SET innodb_lock_wait_timeout = ${seconds}, lock_wait_timeout = ${seconds}`;
       pool.pool.on('connection', (connection) => {
@@ -58,10 +58,12 @@ export const mysql: Backend = {
       });
       return {
         store,
+        server: { kind: 'mysql', pool, table } as const,
         createTable: schema(table),
         isTableMissing: (error: unknown) => Object(error).errno === noSuchTable,
         isTlsMismatch: (error: unknown) => Object(error).code === noTls,
         run: (statement: string) => pool.query(statement),
+        ping: () => pool.query('SELECT 1'),
         close: () => pool.end(),
       };
     };

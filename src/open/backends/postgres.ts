@@ -55,7 +55,7 @@ const notAllowed = '28000';
 
 export const postgres: Backend = {
   schemes: [scheme],
-  async load(given, { prefix, ttl, timeout, createTable: mayCreateTable = true }) {
+  async load(given, { prefix, ttl, timeout, owner, createTable: mayCreateTable = true }) {
     const url = withVariables(given);
     const { connect_timeout, channel_binding, options } = url.parameters;
     const readTlsOptions = tlsOptionsOf(url);
@@ -75,7 +75,8 @@ export const postgres: Backend = {
       // Errors of idle connections. The pool replaces such a connection by itself.
       pool.on('error', () => {});
       return {
-        store: new PostgresStore(pool, { prefix, ttl, timeout, table }),
+        store: new PostgresStore(pool, { prefix, ttl, timeout, owner, table }),
+        server: { kind: 'postgres', pool, table } as const,
         createTable: schema(table),
         isTableMissing: (error: unknown) => Object(error).code === noSuchTable,
         isTlsMismatch: (error: unknown) =>
@@ -83,6 +84,7 @@ export const postgres: Backend = {
         // Both statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail.
         run: (statement: string) =>
           pool.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${statement}`),
+        ping: () => pool.query('SELECT 1'),
         close: () => pool.end(),
       };
     };

@@ -211,6 +211,7 @@ function reconnectingAfterTimeouts(store: RedisStore, client: Client): Connectio
   });
   return {
     store,
+    server: { kind: 'redis', client },
     close() {
       isClosed = true;
       // A client that is closed while it reconnects still completes that connection.

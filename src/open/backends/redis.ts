@@ -65,14 +65,15 @@ const schemes: readonly Scheme[] = [
 
 export const redis: Backend = {
   schemes,
-  async load(url, { prefix, ttl, timeout }) {
+  async load(url, { prefix, ttl, timeout, owner }) {
     const { parameters } = url;
     if (/\D/.test(parameters.db ?? '')) {
       throw new UsageError('the db in the URL of a socket of Redis is a number');
     }
     const tls = tlsFiles(parameters, files);
     const { RedisStore } = await import('../../stores/redis/index.js');
-    const storeOver = (client: RedisClient) => new RedisStore(client, { prefix, ttl, timeout });
+    const storeOver = (client: RedisClient) =>
+      new RedisStore(client, { prefix, ttl, timeout, owner });
     const library = await loadClient('redis');
     if (!library.createCluster) throw tooOld('redis', '4');
     if (url.scheme === 'redis+sentinel' && !library.createSentinel) throw tooOld('redis', '5');

@@ -28,6 +28,8 @@ interface Database extends Connection {
   isTlsMismatch(error: unknown): boolean;
   /** Runs {@link createTable}. Several processes may do so at the same time. */
   run(statement: string): Promise<unknown>;
+  /** Connects, and writes nothing. */
+  ping(): Promise<unknown>;
   close(): Promise<unknown>;
 }
 
@@ -47,7 +49,7 @@ export async function openDatabase<TlsOptions>(
       const database = create(tls);
       opened.push(database);
       try {
-        await ensureTable(database, mayCreateTable);
+        await (mayCreateTable ? ensureTable(database) : database.ping());
         return database;
       } catch (error) {
         if (index === tlsOptions.length - 1 || !database.isTlsMismatch(error)) throw error;
@@ -64,14 +66,13 @@ export async function openDatabase<TlsOptions>(
   }
 }
 
-/** If the table stays missing, the errors of the store have the statement that creates it. */
-async function ensureTable(database: Database, mayCreate: boolean): Promise<void> {
+async function ensureTable(database: Database): Promise<void> {
   try {
     // Only asks whether the table exists: no lock has this token.
     await database.store.release('the table', 'nobody');
   } catch (error) {
     if (!database.isTableMissing(error)) throw error;
-    if (mayCreate) await createTable(database);
+    await createTable(database);
   }
 }
 

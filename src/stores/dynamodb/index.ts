@@ -5,13 +5,13 @@
  */
 import { requirements } from '../../base/arguments.js';
 import type { WithDurations } from '../../base/duration.js';
-import type { Attempt, LockStore } from '../../store.js';
-import { CasLocks, type LockSnapshot } from '../shared/cas/cas-locks.js';
-import { QueuedLock } from '../shared/cas/queued-lock.js';
+import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
+import { CasLocks } from '../shared/cas/cas-locks.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
 import { readableId } from '../shared/readable-id.js';
 import type { DynamoClient } from './client.js';
-import { Table } from './table.js';
+import { findLock } from './snapshot.js';
+import { defaultTable, Table } from './table.js';
 
 export type { DynamoClient };
 
@@ -36,17 +36,7 @@ export function schema(table = defaultTable) {
   };
 }
 
-const defaultTable = 'dlock_locks';
 const tableName = /^([\w.-]{3,255}|arn:\S+:table\/[\w.-]+)$/;
-
-/**
- * How far the time of an answer may be behind the real time, in milliseconds: it is rounded down to whole seconds, and
- * the clocks of the service may differ a little.
- */
-const clockError = 1_500;
-
-/** After how many milliseconds without use DynamoDB may delete a lock. */
-const day = 24 * 3_600_000;
 
 /**
  * Locks shared by everything that uses the same table in the same region. Waiting processes poll. Times are those of
@@ -61,6 +51,7 @@ const day = 24 * 3_600_000;
 export class DynamoStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
+  readonly ownerLabel: string | boolean;
   /** Keeps the expiry, in milliseconds since 1970, an exact number. */
   readonly maxTtl = 2 ** 52;
   /** Half of the sockets that a client has by default. */
@@ -72,7 +63,7 @@ export class DynamoStore implements LockStore {
   /** @throws TypeError or RangeError for an unsupported client or invalid options. */
   constructor(client: DynamoClient, options?: WithDurations<DynamoStoreOptions>) {
     const limits = { maxTtl: this.maxTtl, others: ['table'] };
-    const { ttl, timeout } = readOptions('DynamoStore', options, limits);
+    const { ttl, timeout, owner } = readOptions('DynamoStore', options, limits);
     const { table = defaultTable } = options ?? {};
     const isTable = typeof table === 'string' && tableName.test(table);
     requirements('DynamoStore')(
@@ -84,8 +75,9 @@ export class DynamoStore implements LockStore {
     );
     this.ttl = ttl;
     this.timeout = timeout;
+    this.ownerLabel = owner;
     this.#table = new Table(client, table, timeout);
-    this.#locks = new CasLocks(timeout, (name) => this.#find(readableId(name)));
+    this.#locks = new CasLocks(timeout, (name) => findLock(this.#table, readableId(name)));
   }
 
   acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {
@@ -102,26 +94,17 @@ export class DynamoStore implements LockStore {
     return this.#locks.acquire(name, token, ttl, limit, patience);
   }
 
-  extend(name: string, token: string, ttl: number): Promise<boolean> {
-    return this.#locks.extend(name, token, ttl);
+  extend(
+    name: string,
+    token: string,
+    ttl: number,
+    _limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
+    return this.#locks.extend(name, token, ttl, owner);
   }
 
   release(name: string, token: string, heir?: string): Promise<boolean> {
     return this.#locks.release(name, token, heir);
-  }
-
-  async #find(name: string): Promise<LockSnapshot> {
-    const { state, now } = await this.#table.read(name);
-    // In JSON, a limit of Infinity is null.
-    const revive = (_: string, value: unknown) => value ?? Infinity;
-    const { fence, holders, queue } = JSON.parse(state ?? '{"fence":0}', revive);
-    const lock = new QueuedLock(holders, queue, clockError);
-    const swap = (fence: number) => {
-      const next = JSON.stringify({ fence, holders: [...lock.holders], queue: [...lock.queue] });
-      const all = [...lock.holders.values(), ...lock.queue.values()];
-      const end = Math.max(now, ...all.map(({ end }) => end));
-      return this.#table.swap(name, state, next, Math.ceil((end + day) / 1_000));
-    };
-    return { lock, now, fence, swap };
   }
 }

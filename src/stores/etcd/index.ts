@@ -5,7 +5,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { WithDurations } from '../../base/duration.js';
-import type { Attempt, LockStore, News } from '../../store.js';
+import type { Attempt, LeaseOwner, LockStore, News } from '../../store.js';
+import { ownerRecord } from '../shared/owner.js';
 import { checkMarkedRequest } from '../shared/requests.js';
 import type { Pair } from './answers.js';
 import { Gateway } from './gateway.js';
@@ -35,6 +36,7 @@ const mostRounds = 10;
 export class EtcdStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
+  readonly ownerLabel: string | boolean;
   readonly maxTtl = maxTtl;
   /** Each opens a connection, and writes to the disks of the cluster. */
   readonly maxAttemptsInFlight: number = 64;
@@ -53,9 +55,10 @@ export class EtcdStore implements LockStore {
    */
   constructor(endpoints: string | readonly string[], options?: WithDurations<EtcdStoreOptions>) {
     const urls = readEndpoints(endpoints);
-    const { ttl, timeout, prefix, tls, credentials } = readEtcdOptions(options);
+    const { ttl, timeout, owner, prefix, tls, credentials } = readEtcdOptions(options);
     this.ttl = ttl;
     this.timeout = timeout;
+    this.ownerLabel = owner;
     this.#prefix = prefix;
     const gateway = new Gateway(urls, { timeout, tls, credentials });
     this.#leases = new Leases(gateway);
@@ -89,9 +92,15 @@ export class EtcdStore implements LockStore {
     throw new Error('the lock changed hands each time it was asked for');
   }
 
-  async extend(name: string, token: string, ttl: number): Promise<boolean> {
+  async extend(
+    name: string,
+    token: string,
+    ttl: number,
+    _limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
     checkMarkedRequest('extend', token, ttl);
-    return this.#locks.extend({ keys: this.#keys(name), token }, ttl);
+    return this.#locks.extend({ keys: this.#keys(name), token }, ttl, ownerRecord(token, owner));
   }
 
   async release(name: string, token: string, heir?: string): Promise<boolean> {

@@ -1,8 +1,8 @@
 /**
  * The keys of a lock in etcd. All begin with the prefix, so that a user of etcd only needs permission for that range.
  *
- * The key of the lock itself is prefix + name. Its value is the token of the holder, or a reservation. The keys of the
- * places in its queue have a NUL behind the prefix. No name begins with one NUL; names of Dlock's own locks begin with
+ * The key of the lock itself is prefix + name. Its value is the token of the holder, or a reservation. The keys of its owner
+ * and of the places in its queue have a NUL behind the prefix. No name begins with one NUL; names of Dlock's own locks begin with
  * two.
  */
 import { sha256 } from '../shared/sha256.js';
@@ -16,16 +16,22 @@ const reservationMark = '>';
 export class LockKeys {
   /** The key of the lock. This and all other keys are in base64. */
   readonly lock: string;
+  /** The key of the holder's owner, which expires with the lock. */
+  readonly owner: string;
   /** The keys of all places in the queue. */
   readonly queue: Range;
   /** The keys of this store's places, which it watches. */
   readonly own: Range;
   readonly #ownBegin: string;
 
-  /** @param mailbox the id of the store, in hexadecimal. */
-  constructor(prefix: string, name: string, mailbox: string) {
-    const root = `${prefix}\0${sha256(name)}`;
-    this.lock = encode(name.length > longestName ? root : prefix + name);
+  /**
+   * @param mailbox the id of the store, in hexadecimal.
+   * @param hash of a long name that is not known itself.
+   */
+  constructor(prefix: string, name: string, mailbox: string, hash?: string) {
+    const root = `${prefix}\0${hash ?? sha256(name)}`;
+    this.lock = encode(hash || name.length > longestName ? root : prefix + name);
+    this.owner = encode(`${root}@`);
     // A range ends before the character that follows its separator: `0` follows `/`, and `/` follows `.`.
     this.queue = { key: encode(`${root}/`), range_end: encode(`${root}0`) };
     this.#ownBegin = `${root}/${mailbox}`;

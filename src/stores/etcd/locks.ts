@@ -84,20 +84,23 @@ export class Locks {
    * That transaction requires the revision that was just read. If its answer is lost, it may still take effect later,
    * until the revision changes. So the next extension writes the lock again, even if the ttl is right.
    */
-  async extend({ keys, token }: Claim, ttl: number): Promise<boolean> {
+  async extend({ keys, token }: Claim, ttl: number, owner?: string): Promise<boolean> {
     const { gateway, leases } = this.#access;
     const holder = `${keys.lock} ${token}`;
     const move = {};
     for (let round = 0; round < mostRounds; round++) {
       // Asked before the read, which may miss an extension that ends meanwhile.
       const isMoving = this.#moving.has(holder);
-      const read = await transact(gateway, { does: [operation.read(keys.lock)] }, 'repeatable');
-      const [[held] = []] = read.results;
+      const does = [operation.read(keys.lock), ...(owner ? [operation.read(keys.owner)] : [])];
+      const [[held] = [], [named] = []] = (await transact(gateway, { does }, 'repeatable')).results;
       if (held?.value !== token || held.lease === undefined) return false;
       const granted = await leases.keepAlive(held.lease);
       // Either the lock has expired with its lease, or an earlier extension has just replaced the lease.
       if (granted === 0) continue;
-      if (granted === leases.secondsFor(ttl) && !isMoving) return true;
+      if (granted === leases.secondsFor(ttl) && !isMoving) {
+        if (owner && owner !== named?.value) this.#writeOwner(keys, owner, held.lease);
+        return true;
+      }
       // From the grant on, the time of the new lease runs.
       this.#moving.set(holder, move);
       const lease = await leases.grant(ttl);
@@ -107,9 +110,16 @@ export class Locks {
       });
       if (this.#moving.get(holder) === move) this.#moving.delete(holder);
       leases.revoke(moved.succeeded ? held.lease : lease);
+      if (moved.succeeded && owner) this.#writeOwner(keys, owner, lease);
       if (moved.succeeded) return true;
     }
     throw new Error('the lock changed each time it was extended');
+  }
+
+  /** In the background. If it fails, the next renewal writes the owner. */
+  #writeOwner(keys: LockKeys, owner: string, lease: string): void {
+    const does = [operation.put(keys.owner, owner, lease)];
+    transact(this.#access.gateway, { does }).catch(() => {});
   }
 
   /**

@@ -1,7 +1,7 @@
 /**
  * Reads and writes the holders and the queue of a lock.
  *
- * The state is a file name. It has room for the token of one holder. For anything more, the store writes a second file,
+ * The state is a file name. It has room for the token of one holder. For anything more, also its owner, the store writes a second file,
  * the record, and the state contains the name of the record in place of the token. A record counts only once a state
  * names it, so it is written first. It never changes: each change of the lock writes a new one.
  */
@@ -60,7 +60,7 @@ export async function writeLock(
   lock: QueuedLock,
 ): Promise<string | undefined> {
   const token = tokenFor(lock);
-  if (token !== undefined) return token;
+  if (token !== undefined && !lock.holders.get(token)?.owner) return token;
   const name = `@${generation}-${newId()}`;
   // Infinity becomes null.
   const text = JSON.stringify({ holders: [...lock.holders], queue: [...lock.queue] });
@@ -69,7 +69,7 @@ export async function writeLock(
     return await unlessMissing(written.then(() => name));
   } catch (error) {
     await removeFiles(path, [name]);
-    // On a full disk, waiting processes lose their places, but a single holder keeps the lock.
+    // On a full disk, waiting processes lose their places and the owner is not recorded, but a single holder keeps the lock.
     lock.dissolveQueue();
     const tokenAlone = tokenFor(lock);
     if (tokenAlone === undefined) throw error;

@@ -64,7 +64,11 @@ export class States {
     const aside = join(this.directory, newAsideName());
     try {
       await mkdir(aside, { mode: 0o700 });
-      await writeFile(join(aside, stateName(firstState())), '', { mode: 0o600 });
+      const state = join(aside, stateName(firstState()));
+      await writeFile(state, '', { mode: 0o600 });
+      // For `dlock --status`. A full disk may have no room for it.
+      if (directoryName(name) !== name)
+        await writeFile(state, name.slice(0, 1_000)).catch(() => {});
       await rename(aside, this.pathOf(name));
     } catch (error) {
       await rm(aside, { recursive: true, force: true });

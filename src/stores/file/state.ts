@@ -1,5 +1,5 @@
 /**
- * The names in a `FileStore`: of the directory of a lock, and of the empty file in it whose name is the lock's state.
+ * The names in a `FileStore`: of the directory of a lock, and of the file in it whose name is the lock's state.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { clock } from '../../base/clock.js';

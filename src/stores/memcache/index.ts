@@ -5,9 +5,10 @@
  */
 import type { WithDurations } from '../../base/duration.js';
 import { warn } from '../../base/warnings.js';
-import type { Attempt, LockStore } from '../../store.js';
+import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { checkClient } from '../shared/clients.js';
 import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
+import { ownerRecord } from '../shared/owner.js';
 import { checkMarkedRequest } from '../shared/requests.js';
 import {
   checkServers,
@@ -17,7 +18,7 @@ import {
   type MemcacheClient,
   maxRounds,
 } from './items.js';
-import { lockKey, prefixes } from './keys.js';
+import { lockKey, ownerKey, prefixes } from './keys.js';
 import { Queues } from './queues.js';
 import { idOf, reservationFor } from './snapshot.js';
 
@@ -46,6 +47,7 @@ const retryIfFree = 5;
 export class MemcacheStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
+  readonly ownerLabel: string | boolean;
   readonly maxTtl = (maxSeconds - 2) * 1_000;
   /** A renewal on the same connection waits for a few milliseconds behind these. */
   readonly maxAttemptsInFlight: number = 1_000;
@@ -68,9 +70,10 @@ export class MemcacheStore implements LockStore {
       );
     }
     const limits = { maxTtl: this.maxTtl, prefix: prefixes };
-    const { prefix, ttl, timeout } = readOptions('MemcacheStore', options, limits);
+    const { prefix, ttl, timeout, owner } = readOptions('MemcacheStore', options, limits);
     this.ttl = ttl;
     this.timeout = timeout;
+    this.ownerLabel = owner;
     this.#prefix = prefix;
     this.#client = client;
     this.#items = new Items(client);
@@ -107,9 +110,19 @@ export class MemcacheStore implements LockStore {
     return refusal ?? unsettled();
   }
 
-  async extend(name: string, token: string, ttl: number): Promise<boolean> {
+  async extend(
+    name: string,
+    token: string,
+    ttl: number,
+    _limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
     checkMarkedRequest('extend', token, ttl);
     const key = lockKey(this.#prefix, name);
+    const record = ownerRecord(token, owner);
+    // It shares the round trip of the next request, and may fail.
+    if (record)
+      this.#items.set(ownerKey(this.#prefix, idOf(token)), record, lifetimeOf(ttl)).catch(() => {});
     for (let round = 0; round < maxRounds; round++) {
       const { [key]: lock } = await this.#items.get(key);
       if (lock?.value !== token) return false;

@@ -31,7 +31,12 @@ export const expired = -1;
 export const maxRounds = 10;
 
 /** The replies that mean that the server did not change the item. */
-const refusals = { add: ['NOT_STORED'], append: ['NOT_STORED'], cas: ['EXISTS', 'NOT_FOUND'] };
+const refusals = {
+  set: [] as string[],
+  add: ['NOT_STORED'],
+  append: ['NOT_STORED'],
+  cas: ['EXISTS', 'NOT_FOUND'],
+};
 
 export class Items {
   readonly #client: MemcacheClient;
@@ -63,6 +68,11 @@ export class Items {
   put(key: string, value: string, lifetime: number, seen?: Item): Promise<boolean> {
     if (!seen) return this.#store('add', key, value, lifetime);
     return this.#store('cas', key, value, lifetime, ` ${seen.casUniq}`);
+  }
+
+  /** Writes an item in any case. */
+  set(key: string, value: string, lifetime: number): Promise<boolean> {
+    return this.#store('set', key, value, lifetime);
   }
 
   /** Appends text to an item, even if it has changed, and keeps its lifetime. Resolves to false if there is none. */

@@ -1,4 +1,4 @@
-/** The keys of a lock and of its queue in Memcached. */
+/** The keys of a lock, its queue and its owner in Memcached. */
 import { sha256 } from '../shared/sha256.js';
 
 const maxKeyLength = 250;
@@ -24,6 +24,11 @@ export function lockKey(prefix: string, name: string): string {
   const plain = /^[!-~]+$/.test(key) && key.length <= maxKeyLength && !inherited.has(key);
   if (plain && !/^[0-9a-f]{64}$/.test(name)) return key;
   return prefix + sha256(name);
+}
+
+/** Returns the key of a lease's owner, by the id of its token. It has two pilcrows, so no queue has the same key. */
+export function ownerKey(prefix: string, id: string): string {
+  return `${prefix}\u00b6\u00b6${id}`;
 }
 
 /**

@@ -12,6 +12,8 @@ export interface LockDocument {
   readonly ends: Date;
   /** The token that holds the lock exclusively. Then `holders` is absent. */
   readonly token?: string;
+  /** The owner of `token`: see `owner.ts`. */
+  readonly owner?: string;
   /** The holders of a shared lock, and reservations. The times are in milliseconds since 1970. */
   readonly holders?: readonly Entry<Holder>[];
   /** The places in the queue. Set, but empty, if a process may be watching the lock without a place. */
@@ -50,7 +52,7 @@ export function heldFor(token: string, ttl: number): object {
 }
 
 /** Frees a lock. This is no pipeline, which would be slower. */
-export const free = { $unset: { token: '' }, $currentDate: { ends: true } };
+export const free = { $unset: { token: '', owner: '' }, $currentDate: { ends: true } };
 
 /** A filter for the document as it was read. In a filter, null also matches a missing field. */
 export function unchanged(found: Partial<LockDocument>) {
@@ -86,8 +88,17 @@ export function placeUpdate(
 }
 
 /** Reads the state of a lock. */
-export function lockIn({ token, fence, ends, holders, queue = [] }: LockDocument): QueuedLock {
-  const alone = token ? [{ token, fence, isAlone: true, end: ends.getTime() }] : [];
+export function lockIn({
+  token,
+  owner,
+  fence,
+  ends,
+  holders,
+  queue = [],
+}: LockDocument): QueuedLock {
+  const alone = token
+    ? [{ token, fence, isAlone: true, end: ends.getTime(), ...(owner && { owner }) }]
+    : [];
   return new QueuedLock(pairsOf<Holder>(holders ?? alone), pairsOf<Place>(queue));
 }
 
@@ -109,7 +120,9 @@ export function documentOf(
     _id,
     fence,
     ends: new Date(Math.max(now, ...all.map(({ end }) => end))),
-    ...(isExclusive ? { token: only.token } : { holders: all }),
+    ...(isExclusive
+      ? { token: only.token, ...(only.owner && { owner: only.owner }) }
+      : { holders: all }),
     ...(holders.size + queue.size > 0 && { queue: Array.from(queue, toEntry) }),
     calls,
   };

@@ -4,10 +4,11 @@
  * @module dlock-js/mongodb
  */
 import type { WithDurations } from '../../base/duration.js';
-import type { Attempt, LockStore, News, Query } from '../../store.js';
+import type { Attempt, LeaseOwner, LockStore, News, Query } from '../../store.js';
 import { CasLocks, type LockSnapshot } from '../shared/cas/cas-locks.js';
 import type { AcquireRequest } from '../shared/cas/queued-lock.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
+import { ownerRecord } from '../shared/owner.js';
 import { readableId } from '../shared/readable-id.js';
 import { checkRequest } from '../shared/requests.js';
 import { checkCollection, type MongoCollection } from './collection.js';
@@ -48,6 +49,7 @@ export function indexes(): { key: { ends: 1 }; name: string; expireAfterSeconds:
 export class MongoStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
+  readonly ownerLabel: string | boolean;
   /** Keeps the expiry within the range of a date. */
   readonly maxTtl = 2 ** 52;
   readonly sharesRefusals: boolean = true;
@@ -57,10 +59,11 @@ export class MongoStore implements LockStore {
 
   /** @throws TypeError or RangeError if `collection` is not a collection, or for invalid options. */
   constructor(collection: MongoCollection, options?: WithDurations<MongoStoreOptions>) {
-    const { ttl, timeout } = readOptions('MongoStore', options, { maxTtl: this.maxTtl });
+    const { ttl, timeout, owner } = readOptions('MongoStore', options, { maxTtl: this.maxTtl });
     checkCollection(collection);
     this.ttl = ttl;
     this.timeout = timeout;
+    this.ownerLabel = owner;
     this.#requests = new Requests(collection, timeout);
     this.#wakeUps = new WakeUpStream((pipeline) => this.#requests.watch(pipeline), timeout);
     this.#locks = new CasLocks(timeout, this.#find.bind(this), () => this.#wakeUps.mailbox);
@@ -90,11 +93,18 @@ export class MongoStore implements LockStore {
     return this.#locks.acquire(name, token, ttl, limit, patience);
   }
 
-  async extend(name: string, token: string, ttl: number): Promise<boolean> {
+  async extend(
+    name: string,
+    token: string,
+    ttl: number,
+    _limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
     checkRequest('extend', token, ttl);
-    const change = [{ $set: heldFor(token, Math.ceil(ttl)) }];
+    const named = owner && { owner: { $literal: ownerRecord(token, owner) } };
+    const change = [{ $set: { ...heldFor(token, Math.ceil(ttl)), ...named } }];
     const isExtended = await this.#requests.update(heldBy(name, token), change);
-    return isExtended || this.#locks.extend(name, token, ttl);
+    return isExtended || this.#locks.extend(name, token, ttl, owner);
   }
 
   async release(name: string, token: string, heir?: string): Promise<boolean> {

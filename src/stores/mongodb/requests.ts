@@ -14,12 +14,17 @@ const writing = { ...reading, ignoreUndefined: true, writeConcern: { w: 'majorit
 /** The server opens a change stream only with this read concern. */
 const watching = { ...reading, readConcern: { level: 'majority' } };
 
-/** Returns the changed document, with the time of the server, but without its wake-ups. */
-const returnLock = {
-  upsert: true,
-  returnDocument: 'after',
-  projection: { now: '$$NOW', fence: 1, ends: 1, token: 1, holders: 1, queue: 1 },
+/** A document with the time of the server, but without its wake-ups. */
+export const projection = {
+  now: '$$NOW',
+  fence: 1,
+  ends: 1,
+  token: 1,
+  owner: 1,
+  holders: 1,
+  queue: 1,
 };
+const returnLock = { upsert: true, returnDocument: 'after', projection };
 
 const unauthorized = 13;
 const duplicateKey = 11000;

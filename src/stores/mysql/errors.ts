@@ -16,16 +16,20 @@ const lockWaitTimeout = 1205;
 /** The user has no privilege for this statement on the table. */
 const denied = 1142;
 
+/** A column does not exist, or the user has no privilege for it. */
+const unusableColumn: readonly unknown[] = [1054, 1143];
+
 /** How often at most a statement is sent that the server rolls back. */
 const mostAttempts = 10;
 
 const isRolledBack = (error: unknown) => rolledBack.includes(errnoOf(error));
 export const isDenied = (error: unknown) => errnoOf(error) === denied;
+export const lacksColumn = (error: unknown) => unusableColumn.includes(errnoOf(error));
 export const isReadOnly = (error: unknown) => readOnly.includes(errnoOf(error));
 
 /** Whether the error is about a row or the table, so that a new connection would not help. */
 export function isAboutTable(error: unknown): boolean {
-  return [...rolledBack, lockWaitTimeout, noSuchTable].includes(errnoOf(error));
+  return [...rolledBack, ...unusableColumn, lockWaitTimeout, noSuchTable].includes(errnoOf(error));
 }
 
 /** Whether the server has answered with this error, and keeps the connection. */

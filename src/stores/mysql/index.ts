@@ -5,14 +5,17 @@
  */
 import type { WithDurations } from '../../base/duration.js';
 import type { Operation } from '../../base/errors.js';
-import type { Attempt, LockStore, Query } from '../../store.js';
+import { isPeriodLock } from '../../base/names.js';
+import type { Attempt, LeaseOwner, LockStore, Query } from '../../store.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
+import { ownerRecord } from '../shared/owner.js';
 import { checkRequest } from '../shared/requests.js';
 import { sha256 } from '../shared/sha256.js';
 import { type Access, attemptsFor } from '../shared/sql/connections.js';
 import { Sweep } from '../shared/sweep.js';
 import { accessTo, type MysqlClient } from './client.js';
 import { explained, repeatIfRolledBack } from './errors.js';
+import { Labels } from './labels.js';
 import { Queue } from './queue.js';
 import { insertIdOf, valuesOf } from './results.js';
 import { removeStale } from './stale.js';
@@ -51,6 +54,7 @@ export interface MysqlStoreOptions extends StoreOptions {
 export class MysqlStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
+  readonly ownerLabel: string | boolean;
   readonly maxTtl = longestTtl;
   /** False for a query function: it may choose the database by the async context of its caller. */
   readonly sharesRefusals: boolean;
@@ -58,6 +62,7 @@ export class MysqlStore implements LockStore {
   readonly #table: string;
   readonly #statements: Statements;
   readonly #queue: Queue;
+  readonly #labels: Labels;
   readonly #sweep: Sweep;
 
   /**
@@ -67,11 +72,12 @@ export class MysqlStore implements LockStore {
    */
   constructor(client: MysqlClient | Query, options?: WithDurations<MysqlStoreOptions>) {
     const limits = { maxTtl: this.maxTtl, others: ['table'] };
-    const { ttl, timeout } = readOptions('MysqlStore', options, limits);
+    const { ttl, timeout, owner } = readOptions('MysqlStore', options, limits);
     this.#access = accessTo(client, timeout);
     const { table = defaultTable } = options ?? {};
     this.ttl = ttl;
     this.timeout = timeout;
+    this.ownerLabel = owner;
     this.sharesRefusals = typeof client !== 'function';
     this.#table = table;
     this.#statements = new Statements(table, timeout);
@@ -79,6 +85,7 @@ export class MysqlStore implements LockStore {
       query: (statement) => this.#send(statement),
       run: (statement) => this.#run(statement),
     });
+    this.#labels = new Labels(this.#statements, (statement) => this.#send(statement));
     this.#sweep = new Sweep(() => removeStale(this.#access.query, this.#statements));
   }
 
@@ -92,6 +99,14 @@ export class MysqlStore implements LockStore {
 
   async acquire(name: string, token: string, ttl: number, patience = 0): Promise<Attempt> {
     const request = requestFor('acquire', name, token, ttl);
+    const attempt = await this.#acquire(request, patience);
+    // The mark of a done period is never renewed, so its name is written now.
+    if (attempt.granted && this.ownerLabel && isPeriodLock(name))
+      await this.#labels.write(request, name);
+    return attempt;
+  }
+
+  async #acquire(request: HashedRequest, patience: number): Promise<Attempt> {
     const waits = patience > 0 && this.#queue.isOpen ? patience : undefined;
     if (!this.#queue.shouldHandle(request, waits)) {
       const answer = await this.#run(this.#statements.acquire(request));
@@ -103,8 +118,17 @@ export class MysqlStore implements LockStore {
     return this.#queue.acquire(request, waits);
   }
 
-  async extend(name: string, token: string, ttl: number): Promise<boolean> {
-    return this.#changesOurs(this.#statements.extend(requestFor('extend', name, token, ttl)));
+  async extend(
+    name: string,
+    token: string,
+    ttl: number,
+    _limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
+    const request = requestFor('extend', name, token, ttl);
+    const ours = await this.#changesOurs(this.#statements.extend(request));
+    if (ours && owner) await this.#labels.write(request, name, ownerRecord(request.holder, owner));
+    return ours;
   }
 
   async release(name: string, token: string, heir = ''): Promise<boolean> {

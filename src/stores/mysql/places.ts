@@ -18,7 +18,8 @@ export function placeOf({ id, holder }: HashedRequest): string {
 }
 
 /** The lowest and the highest id that the lock and its places can have. */
-const rangeOf = (id: string) => ['0', 'f'].map((digit) => id.slice(0, half).padEnd(64, digit));
+export const rangeOf = (id: string) =>
+  ['0', 'f'].map((digit) => id.slice(0, half).padEnd(64, digit));
 
 /** A lock and its queue, as a token sees them. */
 export interface QueueView {

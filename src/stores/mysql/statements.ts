@@ -42,11 +42,16 @@ export function schema(table: string = defaultTable): string {
   id     BINARY(32) NOT NULL PRIMARY KEY, -- SHA-256 of the name
   holder BINARY(32) NOT NULL,             -- SHA-256 of the token
   ends   BIGINT     NOT NULL,             -- microseconds since 1970, UTC; negative: released then
-  fence  BIGINT     NOT NULL
+  fence  BIGINT     NOT NULL,
+  name   VARBINARY(${longestLabel}),                 -- optional, for dlock --status
+  owner  VARBINARY(${longestLabel})                  -- the same
 ) ENGINE=InnoDB`;
 }
 
-function quoted(table: string): string {
+/** The length of the optional columns, in bytes. */
+export const longestLabel = 1_000;
+
+export function quoted(table: string): string {
   const must = requirements('MysqlStore');
   must(TypeError, typeof table === 'string', 'table', 'be a string', table);
   const isName = /^[\w$]{1,64}(\.[\w$]{1,64})?$/.test(table);
@@ -133,6 +138,14 @@ WHERE id = UNHEX(?) AND (ends <= ${now} OR holder = ${reservationFor})`;
   ends = IF(LAST_INSERT_ID(fence), ${endIn('?')} + ${isAwaited}, ends)
 WHERE id = UNHEX(?) AND ${isOurs}`;
     return { text, values: [ttl, id, holder] };
+  }
+
+  /** Writes the optional columns. */
+  label({ id, holder }: HashedRequest, name: string, owner: string): Statement {
+    const text = `${this.setLockTimeout}UPDATE ${this.table} SET name = UNHEX(?), owner = UNHEX(?)
+WHERE id = UNHEX(?) AND holder = UNHEX(?)`;
+    const hex = (label: string) => Buffer.from(label).toString('hex', 0, longestLabel);
+    return { text, values: [hex(name), hex(owner), id, holder] };
   }
 
   /** Marks a lock for which others wait: its release then reserves it for the queue. */

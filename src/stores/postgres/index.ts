@@ -7,8 +7,9 @@
 import { randomBytes } from 'node:crypto';
 import type { WithDurations } from '../../base/duration.js';
 import { within } from '../../base/time-limit.js';
-import type { Attempt, LockStore, News, Query } from '../../store.js';
+import type { Attempt, LeaseOwner, LockStore, News, Query } from '../../store.js';
 import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/options.js';
+import { ownerRecord } from '../shared/owner.js';
 import { unexpected } from '../shared/replies.js';
 import { checkMarkedRequest } from '../shared/requests.js';
 import { attemptsFor } from '../shared/sql/connections.js';
@@ -62,6 +63,7 @@ export function schema(table: string = defaultTable): string {
 export class PostgresStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
+  readonly ownerLabel: string | boolean;
   readonly ordered: boolean;
   readonly maxAttemptsInFlight: number;
   readonly sharesRefusals: boolean;
@@ -78,12 +80,13 @@ export class PostgresStore implements LockStore {
   /** @throws TypeError or RangeError for an unsupported client or invalid options. */
   constructor(client: PostgresClient, options?: WithDurations<PostgresStoreOptions>) {
     const limits = { prefix: textPrefixes, others: ['table', 'listener'] };
-    const { prefix, ttl, timeout } = readOptions('PostgresStore', options, limits);
+    const { prefix, ttl, timeout, owner } = readOptions('PostgresStore', options, limits);
     const { table = defaultTable, listener } = options ?? {};
     this.#access = accessTo(client, timeout, listener);
     const { query, openListener, usesOneDatabase } = this.#access;
     this.ttl = ttl;
     this.timeout = timeout;
+    this.ownerLabel = owner;
     this.ordered = usesOneDatabase;
     this.maxAttemptsInFlight = attemptsFor(this.#access);
     this.sharesRefusals = usesOneDatabase;
@@ -155,9 +158,21 @@ export class PostgresStore implements LockStore {
     return this.#queue.takeReserved(key, successor);
   }
 
-  async extend(name: string, token: string, ttl: number): Promise<boolean> {
+  async extend(
+    name: string,
+    token: string,
+    ttl: number,
+    _limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
     checkMarkedRequest('extend', token, ttl);
-    const [row] = await this.#table.run('extend', this.#keys.of(name).key, token, `${ttl}`);
+    const [row] = await this.#table.run(
+      'extend',
+      this.#keys.of(name).key,
+      token,
+      `${ttl}`,
+      ownerRecord(token, owner) ?? '',
+    );
     return booleanColumn(row?.ours);
   }
 

@@ -33,6 +33,6 @@ export class Keys {
 }
 
 /** For people who read the table: short, and in ASCII, which any encoding can store. */
-function shownNameOf(text: string): string {
+export function shownNameOf(text: string): string {
   return text.slice(0, 100).replace(/[^ -~]/g, '?');
 }

@@ -10,7 +10,7 @@
  * the place that the token had.
  *
  * While the lock is shared, `token` is `>shared`, `ends` is the latest expiry of its holders, and `holders` is an
- * object: it has [expiry, fence] for the token of each holder, and [expiry] for each reservation, under `>` and the id.
+ * object: it has [expiry, fence] and perhaps the owner for the token of each holder, and [expiry] for each reservation, under `>` and the id.
  *
  * The times in `queue` and `holders` are in milliseconds since 1970, by the clock of the server.
  */
@@ -92,7 +92,8 @@ changed AS (
       ELSE alone_ends END,
     fence = called.fence,
     awaited = called.awaited,
-    holders = CASE WHEN stays THEN called.holders ELSE nullif(several, '{}') END,
+    holders = CASE WHEN stays OR single = holder AND single <> '' AND single NOT LIKE '>%' THEN called.holders
+      ELSE nullif(several, '{}') END,
     queue = nullif(CASE WHEN fits THEN places - 0 ELSE places END, '[]')
   FROM called WHERE key = id
   RETURNING called.*

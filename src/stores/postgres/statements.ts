@@ -4,7 +4,8 @@
  *
  * `token` is the token that holds the lock, until the time in `ends`. A release empties `token`, rather than set `ends`
  * to a time in the past: otherwise the former holder would come back when the clock is set back. If `token` begins with
- * `>`, the lock is reserved or shared: see queue-statements.ts, also for the columns `holders` and `queue`.
+ * `>`, the lock is reserved or shared: see queue-statements.ts, also for the columns `holders` and `queue`. While a
+ * token holds the lock exclusively, `holders` may be an object with its `owner`.
  *
  * Any client must be able to send the parameters. So they are text with a cast, and each is used once, in order. The
  * last one is the time limit, except in `pass`.
@@ -72,22 +73,25 @@ RETURNING token, CAST(fence AS text) AS fence,
 /**
  * Sets the expiry of the token. While the lock is shared, `ends` is the latest expiry of its holders.
  *
- * Parameters: key, token, ttl, timeout. Returns `ours`: whether the token holds the lock.
+ * Parameters: key, token, ttl, the owner or an empty text, timeout. Returns `ours`: whether the token holds the lock.
  */
 export function extend(table: string): string {
   const own = `CAST(holders -> mine ->> 0 AS float8)`;
   const isAlone = `token = mine`;
+  const prolonged = `jsonb_set(holders, ARRAY[mine, '0'], to_jsonb(now + life))`;
   return `
 WITH extended AS (
   UPDATE ${table} SET
-    holders = CASE WHEN ${isAlone} THEN NULL
-      ELSE jsonb_set(holders, ARRAY[mine, '0'], to_jsonb(now + life)) END,
+    holders = CASE WHEN ${isAlone} AND owner_record = '' THEN holders
+      WHEN ${isAlone} THEN jsonb_build_object('owner', owner_record)
+      WHEN owner_record = '' THEN ${prolonged}
+      ELSE jsonb_set(${prolonged}, ARRAY[mine, '2'], to_jsonb(owner_record)) END,
     ends = CASE WHEN ${isAlone} THEN statement_timestamp() + life * interval '1 ms'
       ELSE (SELECT to_timestamp(greatest(now + life, max(CAST(holder ->> 0 AS float8))) / 1000)
             FROM jsonb_each(holders - mine) AS others(id, holder)) END
   FROM (
     SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS mine, ${milliseconds('$3')} AS life,
-      ${now} AS now, ${setLockTimeout('$4')}
+      CAST($4 AS text) AS owner_record, ${now} AS now, ${setLockTimeout('$5')}
   ) AS asked
   WHERE key = id AND ends > statement_timestamp()
     AND (${isAlone} OR (token = '>shared' AND ${own} > now))

@@ -1,5 +1,5 @@
 /** Sends requests to the store of a member, and checks its answers: a quorum may contain stores of the user's own. */
-import type { Attempt, LockStore } from '../../store.js';
+import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { parseBoolean, unexpected } from '../shared/replies.js';
 import { Backlog } from './backlog.js';
 
@@ -35,10 +35,15 @@ export class CheckedStore {
     return { granted, retryAfter, holder: holder as string | undefined };
   }
 
-  async extend({ name, token, isShared }: Subject, ttl: number): Promise<boolean> {
+  async extend(
+    { name, token, isShared }: Subject,
+    ttl: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
     const limit = isShared ? Infinity : 1;
+    const named = this.#store.ownerLabel ? owner : undefined;
     return parseBoolean(
-      await this.#backlog.send(() => this.#store.extend(name, token, ttl, limit)),
+      await this.#backlog.send(() => this.#store.extend(name, token, ttl, limit, named)),
     );
   }
 

@@ -6,14 +6,14 @@
 import { clock, idlePause } from '../../base/clock.js';
 import type { WithDurations } from '../../base/duration.js';
 import { shown } from '../../base/shown.js';
-import type { Attempt, LockStore } from '../../store.js';
+import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
 import { checkRequest } from '../shared/requests.js';
 import { acquireMajority } from './acquire.js';
 import { Member } from './member.js';
 import { Poll } from './poll.js';
 
-/** The times of a {@link QuorumStore}; its members keep their own. */
+/** The options of a {@link QuorumStore}. Its members keep their own times. The default `owner` is that of the first. */
 export interface QuorumStoreOptions extends StoreOptions {}
 
 /**
@@ -42,6 +42,7 @@ const shareOfTimeout = 0.4;
 export class QuorumStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
+  readonly ownerLabel: string | boolean;
   /** True if all members are ordered. */
   readonly ordered: boolean;
   /** True if all members do. */
@@ -67,9 +68,10 @@ export class QuorumStore implements LockStore {
     checkStores(stores);
     const limits = stores.flatMap(({ maxTtl }) => maxTtl ?? []);
     if (limits.length > 0) this.maxTtl = Math.min(...limits);
-    const { ttl, timeout } = readOptions('QuorumStore', options, { maxTtl: this.maxTtl });
+    const { ttl, timeout, owner } = readOptions('QuorumStore', options, { maxTtl: this.maxTtl });
     this.ttl = ttl;
     this.timeout = timeout;
+    this.ownerLabel = options?.owner === undefined ? (stores[0]?.ownerLabel ?? false) : owner;
     this.ordered = stores.every(({ ordered }) => ordered);
     this.sharesRefusals = stores.every(({ sharesRefusals }) => sharesRefusals);
     if (stores.every(({ acquireShared }) => acquireShared)) {
@@ -105,12 +107,18 @@ export class QuorumStore implements LockStore {
    * its vote counts only once it says yes to a later extension. So each valid lease still has a majority, and any two
    * majorities share a member.
    */
-  async extend(name: string, token: string, ttl: number, limit = 1): Promise<boolean> {
+  async extend(
+    name: string,
+    token: string,
+    ttl: number,
+    limit = 1,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
     checkRequest('extend', token, ttl);
     const request = { name, token, ttl, isShared: limit > 1 };
     const end = clock.monotonic() + ttl;
     const asked = this.#members.map((member) => {
-      const answer = member.extend(request, this.#limit);
+      const answer = member.extend(request, this.#limit, owner);
       return { member, answer };
     });
     const poll = new Poll<(typeof asked)[number], boolean>(this.#majority, (isHeld) => isHeld);

@@ -2,7 +2,7 @@
 import { clock } from '../../base/clock.js';
 import { giveBack, PendingRequests } from '../../base/give-back.js';
 import { within } from '../../base/time-limit.js';
-import type { Attempt, LockStore } from '../../store.js';
+import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { defaults } from '../shared/options.js';
 import { CheckedStore } from './checked-store.js';
 import { type Vote, type VoteRequest, Votes } from './votes.js';
@@ -35,12 +35,12 @@ export class Member {
    * Also rejects if the member has extended the lease, but may still carry out an earlier extension that would shorten
    * it again. That happens after a majority has answered the earlier extension, and this member has not.
    */
-  async extend(request: VoteRequest, limit: number): Promise<boolean> {
+  async extend(request: VoteRequest, limit: number, owner?: LeaseOwner): Promise<boolean> {
     const { ttl } = request;
     const vote = this.#votes.findOrAdd(request);
     vote.lastExtension = { ttl, start: clock.monotonic() };
     const isCertain = vote.extensions.certainLife(ttl) === ttl;
-    const isHeld = await this.#within(limit, this.#extend(vote, ttl));
+    const isHeld = await this.#within(limit, this.#extend(vote, ttl, owner));
     if (isHeld && !isCertain) throw new Error('an earlier extension may still shorten its life');
     return isHeld;
   }
@@ -103,8 +103,8 @@ export class Member {
     return answer;
   }
 
-  #extend(vote: Vote, ttl: number): Promise<boolean> {
-    const request = this.#store.extend(vote, ttl);
+  #extend(vote: Vote, ttl: number, owner?: LeaseOwner): Promise<boolean> {
+    const request = this.#store.extend(vote, ttl, owner);
     vote.extensions.add(ttl, new PendingRequests(this.#timeout).add(request));
     return request;
   }

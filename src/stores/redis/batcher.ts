@@ -90,6 +90,6 @@ async function sendOne(request: Request): Promise<void> {
 }
 
 /** Whether the error is a reply of the server. Those begin with a code (redis.io, "RESP protocol specification"). */
-function isErrorReply(error: unknown): boolean {
+export function isErrorReply(error: unknown): boolean {
   return /^[A-Z]{2,} /.test(`${(error as Error | undefined)?.message}`);
 }

@@ -47,7 +47,7 @@ export class GlideStore extends RedisLocks {
   /** @throws TypeError or RangeError for another client, or invalid options. */
   constructor(client: GlideClient, options: WithDurations<GlideStoreOptions> = {}) {
     checkClient('@valkey/valkey-glide', client);
-    checkOptions('GlideStore', options, ['prefix', 'ttl', 'timeout', 'listener']);
+    checkOptions('GlideStore', options, ['prefix', 'ttl', 'timeout', 'owner', 'listener']);
     const { listener, ...others } = options;
     if (listener !== undefined) checkListener(listener, client);
     const access: RedisAccess = {

@@ -7,12 +7,14 @@
 
 import { randomBytes } from 'node:crypto';
 import type { WithDurations } from '../../base/duration.js';
-import type { Attempt, LockStore, News } from '../../store.js';
+import type { Attempt, LeaseOwner, LockStore, News } from '../../store.js';
 import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/options.js';
+import { ownerRecord } from '../shared/owner.js';
 import { unexpected } from '../shared/replies.js';
 import { checkMarkedRequest } from '../shared/requests.js';
 import type { RedisAccess } from './access.js';
-import { Batcher } from './batcher.js';
+import { Batcher, isErrorReply } from './batcher.js';
+import { fenceKey, holdersKey, queueKeys } from './keys.js';
 import {
   acquireScript,
   batchReleaseScript,
@@ -30,6 +32,7 @@ const maxBatch = 100;
 export abstract class RedisLocks implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
+  readonly ownerLabel: string | boolean;
   readonly ordered = true;
   /** A renewal on the same connection waits for about ten milliseconds behind these. */
   readonly maxAttemptsInFlight: number = 1_000;
@@ -47,9 +50,10 @@ export abstract class RedisLocks implements LockStore {
     access: RedisAccess,
     options?: WithDurations<KeyedStoreOptions>,
   ) {
-    const { prefix, ttl, timeout } = readOptions(store, options, { prefix: textPrefixes });
+    const { prefix, ttl, timeout, owner } = readOptions(store, options, { prefix: textPrefixes });
     this.ttl = ttl;
     this.timeout = timeout;
+    this.ownerLabel = owner;
     this.#prefix = prefix;
     this.#access = access;
     const batchSize = access.hasOneServer ? maxBatch : 1;
@@ -112,15 +116,36 @@ export abstract class RedisLocks implements LockStore {
     return [key, [token, `${ttl}`]];
   }
 
-  async extend(name: string, token: string, ttl: number, limit?: number): Promise<boolean> {
+  async extend(
+    name: string,
+    token: string,
+    ttl: number,
+    limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean> {
     checkMarkedRequest('extend', token, ttl);
     const key = this.#prefix + name;
     // While a cluster moves a slot, only requests with a single key succeed. An exclusive lock needs no second one.
     const holders = limit === 1 ? key : holdersKey(key);
-    const keys = [key, holders];
-    const args = [token, `${ttl}`];
+    const plain: [string[], string[]] = [
+      [key, holders, key],
+      [token, `${ttl}`, ''],
+    ];
+    const record = ownerRecord(token, owner);
+    const [keys, args] = record
+      ? [
+          [key, holders, queueKeys(key)[1]],
+          [token, `${ttl}`, record],
+        ]
+      : plain;
+    const sendPlain = () => this.#sender.send(extendScript, ...plain);
+    // The key of the owner may be on another node meanwhile, or forbidden to this user.
+    const withoutOwner = (error: unknown) =>
+      isErrorReply(error) ? sendPlain() : Promise.reject(error);
     const sendAlone = async () => {
-      const answers = await this.#sender.send(extendScript, keys, args);
+      const answers = await (record
+        ? this.#sender.send(extendScript, keys, args, 0).catch(withoutOwner)
+        : sendPlain());
       return Array.isArray(answers) && answers.length === 1 ? answers[0] : answers;
     };
     return parseBoolean(await this.#extensions.send(keys, args, sendAlone));
@@ -148,29 +173,6 @@ export abstract class RedisLocks implements LockStore {
   watch(name: string, wake: (news?: News) => void): Promise<AsyncDisposable> {
     return this.#subscriber.watch(this.#prefix + name, wake);
   }
-}
-
-/**
- * The key of a lock's fence: NUL + the lock's key.
- *
- * Both keys are in the same slot of a cluster: leading NULs change neither the hash tag nor the CRC16, which starts
- * from 0 (redis.io, "Cluster specification").
- *
- * The fence's key is never the key of a lock. The keys of callers' locks begin without a NUL, and the keys of Dlock's
- * own locks with exactly two. So the keys of fences begin with one NUL or three.
- */
-function fenceKey(key: string): string {
-  return `\0${key}`;
-}
-
-/** The keys of a lock's queue. For the same reasons, they begin with four to seven NULs. */
-function queueKeys(key: string): [queue: string, places: string] {
-  return [`\0\0\0\0${key}`, `\0\0\0\0\0${key}`];
-}
-
-/** The key of a shared lock's holders. For the same reasons, it begins with eight NULs or ten. */
-function holdersKey(key: string): string {
-  return `\0\0\0\0\0\0\0\0${key}`;
 }
 
 function parseBoolean(reply: unknown): boolean {

@@ -8,7 +8,8 @@
  * - `fence`: the last fence
  * - `queue`: a sorted set of the waiting tokens, in the order of their arrival
  * - `places`: a hash with details of each waiting token: until when its place is kept (in milliseconds, by the server's
- *   clock), its limit, and its mailbox, the channel on which its process is woken
+ *   clock), its limit, and its mailbox, the channel on which its process is woken. It also has the owner of an exclusive
+ *   lease in the field `owner`, and that of a shared lease under its token's id
  * - `holders`: for a shared lock, a sorted set of the holders' tokens, with the time at which each lease expires
  *
  * `queue` and `places` contain the SHA-1 of a token, the token's id: with the token itself, a reader could release the
@@ -142,8 +143,8 @@ end ${mint}`);
 /**
  * Extends the leases of any number of locks.
  *
- * - KEYS: for each lock, lock and holders; for an exclusive lock, lock twice
- * - ARGV: for each lock, token and ttl
+ * - KEYS: for each lock, lock, holders and places; lock again in place of a key that is not needed
+ * - ARGV: for each lock, token, ttl, and the owner or an empty text
  *
  * Returns a list. For each lock it has 1 if the lease was extended, 0 if the token does not hold the lock, or the text
  * of an error if the key has another type.
@@ -162,9 +163,15 @@ local function extend(token, ttl)
   return 1
 end
 local answers = {}
-for index = 1, #KEYS, 2 do
+for index = 1, #KEYS, 3 do
   lock, holders = KEYS[index], KEYS[index + 1]
-  table.insert(answers, extend(ARGV[index], ARGV[index + 1]))
+  local places, token, ttl, owner = KEYS[index + 2], unpack(ARGV, index, index + 2)
+  local answer = extend(token, ttl)
+  if answer == 1 and owner ~= '' then
+    try('HSET', places, holders == lock and 'owner' or redis.sha1hex(token), owner)
+    if (tonumber(try('PTTL', places)) or 0) < tonumber(ttl) then try('PEXPIRE', places, ttl) end
+  end
+  table.insert(answers, answer)
 end
 return answers`);
 

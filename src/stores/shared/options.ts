@@ -9,6 +9,11 @@ export interface StoreOptions {
   ttl?: number | undefined;
   /** The longest wait for one answer, in milliseconds: at most 2 147 483 647. Default: 5 000. */
   timeout?: number | undefined;
+  /**
+   * What `dlock --status` shows as the holder of this store's leases: at most 100 characters. False or empty: the store
+   * records nothing. Default: the host name and the process id.
+   */
+  owner?: string | boolean | undefined;
 }
 
 export interface KeyedStoreOptions extends StoreOptions {
@@ -47,10 +52,10 @@ export function readOptions(
   store: string,
   options: WithDurations<KeyedStoreOptions> = {},
   { maxTtl = Number.MAX_SAFE_INTEGER, prefix: prefixes, others = [] }: Limits = {},
-): typeof defaults {
-  const known = [...(prefixes ? ['prefix'] : []), 'ttl', 'timeout', ...others];
+): typeof defaults & { owner: string | boolean } {
+  const known = [...(prefixes ? ['prefix'] : []), 'ttl', 'timeout', 'owner', ...others];
   checkOptions(store, options, known);
-  const { prefix = defaults.prefix, timeout = defaults.timeout } = options;
+  const { prefix = defaults.prefix, timeout = defaults.timeout, owner = true } = options;
   const { ttl = Math.min(defaults.ttl, maxTtl) } = options;
   const times = {
     ttl: readTime(store, 'ttl', ttl, 1, maxTtl),
@@ -59,5 +64,13 @@ export function readOptions(
   const must = requirements(store);
   must(TypeError, typeof prefix === 'string', 'prefix', 'be a string', prefix);
   must(RangeError, prefixes?.allowed.test(prefix) ?? true, 'prefix', `${prefixes?.rule}`, prefix);
-  return { prefix, ...times };
+  must(
+    TypeError,
+    ['string', 'boolean'].includes(typeof owner),
+    'owner',
+    'be a string, or false',
+    owner,
+  );
+  must(RangeError, `${owner}`.length <= 100, 'owner', 'have at most 100 characters', owner);
+  return { prefix, owner, ...times };
 }

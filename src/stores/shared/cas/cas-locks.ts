@@ -4,7 +4,8 @@
  * If another process has changed the lock since, the operations start over.
  */
 import { clock, pause } from '../../../base/clock.js';
-import type { Attempt } from '../../../store.js';
+import type { Attempt, LeaseOwner } from '../../../store.js';
+import { ownerRecord } from '../owner.js';
 import { checkRequest } from '../requests.js';
 import { Batches } from './batches.js';
 import type { AcquireRequest, QueuedLock } from './queued-lock.js';
@@ -85,9 +86,10 @@ export class CasLocks {
     return this.#operate(name, apply, request);
   }
 
-  async extend(name: string, token: string, ttl: number): Promise<boolean> {
+  async extend(name: string, token: string, ttl: number, owner?: LeaseOwner): Promise<boolean> {
     checkRequest('extend', token, ttl);
-    return this.#operate(name, (lock, now) => lock.extend(token, Math.ceil(ttl), now));
+    const record = ownerRecord(token, owner);
+    return this.#operate(name, (lock, now) => lock.extend(token, Math.ceil(ttl), now, record));
   }
 
   async release(name: string, token: string, heir?: string): Promise<boolean> {

@@ -25,6 +25,8 @@ export interface Holder {
   readonly isAlone: boolean;
   /** When the lease or the reservation expires. */
   end: number;
+  /** See `owner.ts`. */
+  owner?: string;
 }
 
 /** A place in the queue. */
@@ -105,12 +107,13 @@ export class QueuedLock {
     return { granted: true, fence };
   }
 
-  extend(token: string, ttl: number, now: number): boolean {
+  extend(token: string, ttl: number, now: number, owner?: string): boolean {
     this.#begin(now);
     const holder = this.holders.get(token);
     if (holder?.fence === undefined) return false;
     this.isChanged = true;
     holder.end = this.#endIn(ttl);
+    if (owner) holder.owner = owner;
     return true;
   }
 

@@ -7,8 +7,8 @@ import { RedisStore } from '../../../../src/stores/redis/index.js';
 test('after the server has lost its scripts, leases are still renewed in one request', async () => {
   const sizes: number[] = [];
   const evaluate = async (_: string, { keys }: { keys: string[] }) => {
-    sizes.push(keys.length / 2);
-    return keys.slice(0, keys.length / 2).map(() => 1);
+    sizes.push(keys.length / 3);
+    return keys.slice(0, keys.length / 3).map(() => 1);
   };
   const evalSha = async () => {
     throw new Error('NOSCRIPT No matching script. Please use EVAL.');

@@ -25,7 +25,7 @@ test('a client that throws synchronously fails only that operation', async () =>
 /** A client whose server rejects requests for several locks with this error. */
 function refusingSeveral(words: string) {
   const evaluate = async (_: string, { keys }: { keys: string[] }) => {
-    if (keys.length > 2) throw new Error(words);
+    if (keys.length > 3) throw new Error(words);
     return [1];
   };
   return Object.assign(createClient(), { eval: evaluate, evalSha: evaluate });

@@ -1,0 +1,19 @@
+/** Who holds a lease, for people: renewals take it to the store, and `dlock --status` shows it. */
+import { hostname } from 'node:os';
+import { clock } from '../base/clock.js';
+import type { LeaseOwner, LockStore } from '../store.js';
+
+/** @param heldFor in milliseconds. */
+export function ownerOf({ ownerLabel }: LockStore, heldFor: number): LeaseOwner | undefined {
+  if (!ownerLabel) return undefined;
+  const label = ownerLabel === true ? thisProcess() : ownerLabel;
+  return { label, since: Math.round(clock.wall() - heldFor) };
+}
+
+function thisProcess(): string {
+  try {
+    return `${hostname()} pid ${process.pid}`;
+  } catch {
+    return `pid ${process.pid}`; // Deno needs a permission for the host name.
+  }
+}
