@@ -31,6 +31,8 @@ const entries = Object.values(subpaths).map((file) => `^${file.replaceAll('.', '
 /** These folders import the package by its public name, so their built files contain no copy of it. */
 const addOns = ['^src/testing/', '^src/opentelemetry/'];
 
+const inspection = '^src/stores/.*/inspect\\.ts$';
+
 /** @type {import('dependency-cruiser').IConfiguration} */
 export default {
   forbidden: [
@@ -74,9 +76,15 @@ export default {
       from: { path: '^src/(cli|open)/' },
       to: {
         path: '^src/',
-        pathNot: ['^src/(cli|open|base)/', ...entries],
+        pathNot: ['^src/(cli|open|base)/', inspection, ...entries],
         dependencyTypesNot: ['type-only'],
       },
+    },
+    {
+      name: 'only the command reads the state of locks',
+      severity: 'error',
+      from: { pathNot: ['^src/cli/', inspection] },
+      to: { path: inspection },
     },
   ],
   options: {

@@ -118,6 +118,9 @@ export default defineConfig([
     ...common,
     entry: { 'cli/main': 'src/cli/main.ts' },
     esbuildPlugins: [withoutDocs, publicNames],
+    esbuildOptions(options) {
+      options.chunkNames = 'cli/[name]-[hash]';
+    },
   },
   // This file tells users of an old Node.js that it is too old, so that version must be able to run it.
   {

@@ -1,23 +1,24 @@
 /** Reads dlock's arguments, and the URL of the store from the environment. */
-import { parseArgs } from 'node:util';
 import { durationWarning, parseDuration } from '../base/duration.js';
 import { periodWarning } from '../base/periods.js';
 import { shown } from '../base/shown.js';
 import { UsageError } from '../open/errors.js';
+import {
+  missingDashes,
+  parse,
+  readStoreSettings,
+  type StoreSettings,
+  throwFirst,
+} from './flags.js';
+import { type Inspection, readInspection } from './inspect/arguments.js';
 
-export type Verbosity = 'quiet' | 'normal' | 'verbose';
-
-/** What the user asked for. All times are in milliseconds. */
-export interface Settings {
+/** A request to run a command. All times are in milliseconds. */
+export interface Settings extends StoreSettings {
   readonly name: string;
   /** The names of `--also`: locks to hold in addition. */
   readonly also: readonly string[];
   readonly command: string;
   readonly commandArguments: string[];
-  /** The URL of the store; undefined for the directory of the user. */
-  readonly store: string | undefined;
-  /** The prefix of the store's keys; undefined for the library's default. */
-  readonly prefix: string | undefined;
   readonly ttl: number;
   readonly wait: number;
   readonly minHold: number;
@@ -33,30 +34,9 @@ export interface Settings {
   readonly conflictExitCode: number;
   /** The time between SIGTERM and SIGKILL. */
   readonly grace: number;
-  readonly verbosity: Verbosity;
   /** About arguments that are valid, but probably a mistake. */
   readonly warnings: readonly string[];
 }
-
-const options = {
-  store: { type: 'string' },
-  prefix: { type: 'string' },
-  ttl: { type: 'string', default: '30s' },
-  wait: { type: 'string', default: '0' },
-  'min-hold': { type: 'string', default: '0' },
-  'max-hold': { type: 'string' },
-  also: { type: 'string', multiple: true },
-  limit: { type: 'string', short: 'n' },
-  shared: { type: 'boolean' },
-  once: { type: 'string' },
-  retain: { type: 'string' },
-  'conflict-exit-code': { type: 'string', short: 'E', default: '75' },
-  grace: { type: 'string', default: '5s' },
-  quiet: { type: 'boolean', short: 'q' },
-  verbose: { type: 'boolean', short: 'v' },
-  help: { type: 'boolean', short: 'h' },
-  version: { type: 'boolean' },
-} as const;
 
 const durations = ['ttl', 'wait', 'min-hold', 'max-hold', 'retain', 'grace'] as const;
 
@@ -64,13 +44,21 @@ const durations = ['ttl', 'wait', 'min-hold', 'max-hold', 'retain', 'grace'] as 
 export function readArguments(
   argv: string[],
   environment: NodeJS.ProcessEnv,
-): Settings | 'help' | 'version' {
+): Settings | Inspection | 'help' | 'version' {
   const { own, rest } = split(argv);
-  const { values, positionals } = parse(own, rest !== undefined);
+  const parsed = parse(own, rest !== undefined);
+  const { values, positionals } = parsed;
   const isQuestion = values.help || values.version;
   // In `dlock backup pg_dump -h db`, the option is meant for the command. To exit with 0 would hide that nothing ran.
   if (isQuestion && positionals.length === 0 && !rest?.length)
     return values.help ? 'help' : 'version';
+  throwFirst([
+    [values.json && !values.status, '--json requires --status'],
+    [values.force && !values.break, '--force requires --break'],
+    [values.once === '', 'the period of --once is empty; name one, as in --once 2026-11-24T05'],
+    [values.quiet && values.verbose, 'choose one of -q and -v'],
+  ]);
+  if (values.status || values.break) return readInspection(parsed, rest, environment);
   const { name, command, commandArguments } = readCommand(own, positionals, rest);
   const { once, also = [] } = values;
   const minHold = readDuration('--min-hold', values['min-hold']);
@@ -81,12 +69,10 @@ export function readArguments(
   throwFirst([
     [isQuestion, '-h, --help and --version cannot be combined with a command'],
     [values.retain !== undefined && once === undefined, '--retain requires --once'],
-    [once === '', 'the period of --once is empty; name one, as in --once 2026-11-24T05'],
     [values.limit !== undefined && values.shared, 'choose one of --limit and --shared'],
     [limit > 1 && once !== undefined, '--once cannot be combined with --limit or --shared'],
     [also.includes(''), 'the name of --also is empty'],
     [also.length > 0 && once !== undefined, '--once cannot be combined with --also'],
-    [values.quiet && values.verbose, 'choose one of -q and -v'],
     [minHold > maxHold, '--max-hold must be at least as long as --min-hold'],
   ]);
   return {
@@ -94,8 +80,8 @@ export function readArguments(
     also,
     command,
     commandArguments,
-    store: readStore(values.store, environment.DLOCK_STORE),
-    prefix: values.prefix,
+    ...readStoreSettings(parsed, environment),
+    owner: readOwner(environment.DLOCK_OWNER),
     ttl: Math.min(readDuration('--ttl', values.ttl, 1), maxHold),
     wait: values.wait === 'forever' ? Infinity : readDuration('--wait', values.wait),
     minHold,
@@ -105,7 +91,6 @@ export function readArguments(
     retain: retain ?? 24 * 3_600_000,
     conflictExitCode: readExitCode(values['conflict-exit-code']),
     grace: readDuration('--grace', values.grace),
-    verbosity: values.quiet ? 'quiet' : values.verbose ? 'verbose' : 'normal',
     warnings: [
       ...durations.map((option) => durationWarning(`--${option}`, values[option] ?? '')),
       once && periodWarning(once, retain),
@@ -113,39 +98,28 @@ export function readArguments(
   };
 }
 
-/** @throws UsageError with the message of the first rule that is broken. */
-function throwFirst(rules: readonly [isBroken: boolean | undefined, message: string][]): void {
-  const [, message] = rules.find(([isBroken]) => isBroken) ?? [];
-  if (message !== undefined) throw new UsageError(message);
+/** A long text is cut, not refused: a label must not keep a job from running. */
+function readOwner(variable: string | undefined): string | undefined {
+  const owner = variable?.trim().slice(0, 100);
+  return /^(off|false)$/i.test(owner ?? '') ? '' : owner;
 }
 
-const missingDashes = 'put -- between the name of the lock and the command';
+/** For users who guess at subcommands. Each of these words is also a valid name of a lock. */
+const subcommands = new Map([
+  ...['status', 'list', 'ls'].map(
+    (word) => [word, '; to see the locks, write dlock --status'] as const,
+  ),
+  ...['break', 'release', 'unlock'].map(
+    (word) => [word, '; to free a lock, write dlock --break NAME'] as const,
+  ),
+]);
 /** For users of flock, whose `-n` means "do not wait". */
 const notFlock = ' (without --wait, dlock does not wait; it needs no -n for that as flock does)';
-/** Options of flock that dlock does not have, and what to write instead. */
-const flockOptions: Record<string, string> = {
-  '-c': 'for a shell, write -- sh -c',
-  '-s': 'flock -s is dlock --shared',
-  '-w': 'flock -w 10 is dlock --wait 10s',
-  '-x': 'a lock is exclusive unless --shared is given',
-};
-
 /** Splits the arguments at the first `--`. `rest` is undefined without one. */
 function split(argv: string[]): { own: string[]; rest: string[] | undefined } {
   const end = argv.indexOf('--');
   if (end < 0) return { own: argv, rest: undefined };
   return { own: argv.slice(0, end), rest: argv.slice(end + 1) };
-}
-
-function parse(args: string[], hasDashes: boolean) {
-  try {
-    return parseArgs({ args, options, allowPositionals: true });
-  } catch (error) {
-    const [firstSentence = ''] = (error as Error).message.split(/\.?\s*\n|\. /);
-    const [, option = ''] = /'(-\w)'/.exec(firstSentence) ?? [];
-    const advice = flockOptions[option] ?? (hasDashes ? undefined : missingDashes);
-    throw new UsageError(advice ? `${firstSentence}; ${advice}` : firstSentence);
-  }
 }
 
 /**
@@ -170,31 +144,11 @@ function readCommand(own: string[], positionals: string[], rest: string[] | unde
   }
   throwFirst([
     [name === '', 'the name of the lock is empty'],
-    [rest === undefined, missingDashes],
+    [rest === undefined, `${missingDashes}${subcommands.get(name) ?? ''}`],
     [more.length > 0, `one name of a lock is expected before --, not ${more.length + 1} words`],
   ]);
   if (!command) throw new UsageError('the command to run is missing, after --');
   return { name, command, commandArguments };
-}
-
-/**
- * Removes newlines, with which a value from a file may end. Refuses quotation marks: only a shell removes those, and
- * the value may come from elsewhere.
- */
-function readStore(option: string | undefined, variable: string | undefined): string | undefined {
-  const source = option === undefined ? 'the value of DLOCK_STORE' : 'the URL of --store';
-  const store = (option ?? variable)?.replace(/[\t\r\n]/g, '').trim();
-  throwFirst([
-    [
-      store === '',
-      `${source} is empty; name a store, or remove it for a lock on this machine only`,
-    ],
-    [
-      /^["'`\u201c\u2018]/.test(store ?? ''),
-      `${source} begins with a quotation mark; remove the quotes, which only a shell strips, not docker --env-file`,
-    ],
-  ]);
-  return store;
 }
 
 function readDuration(option: string, text: string, least = 0): number {

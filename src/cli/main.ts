@@ -9,6 +9,7 @@ import { type ExitStatus, exitCodes } from './exit-status.js';
 import { withHint } from './failure.js';
 import { help, version } from './output/help.js';
 import { Messages } from './output/messages.js';
+import { print } from './output/print.js';
 import { Signals } from './process/signals.js';
 import { stopOrphans, watchdogArgument } from './process/watchdog.js';
 import { run } from './run.js';
@@ -21,9 +22,10 @@ async function main(): Promise<ExitStatus> {
       return exitCodes.success;
     }
     const settings = readArguments(args, process.env);
-    if (settings === 'help') return await print(help);
-    if (settings === 'version') return await print(`${version}\n`);
+    if (settings === 'help') return await print(help).then(() => exitCodes.success);
+    if (settings === 'version') return await print(`${version}\n`).then(() => exitCodes.success);
     refuseInvalidText();
+    if ('action' in settings) return await (await import('./inspect/main.js')).inspect(settings);
     return await runWith(settings);
   } catch (error) {
     const messages = new Messages();
@@ -55,13 +57,6 @@ function report(error: unknown, messages: Messages): number {
     `an error in dlock: ${error instanceof Error ? error.stack : reasonOf(error)}`,
   );
   return exitCodes.internalError;
-}
-
-function print(text: string): Promise<number> {
-  return new Promise((resolve) => {
-    process.stdout.on('error', () => resolve(exitCodes.success));
-    process.stdout.write(text, () => resolve(exitCodes.success));
-  });
 }
 
 // Hides the process warnings of Node.js and of the clients, which users of a command can do nothing about.

@@ -1,7 +1,8 @@
 /** One run of dlock: opens the store, runs the command under the lock, and waits for the release. */
 import { shown } from '../base/shown.js';
 import { within } from '../base/time-limit.js';
-import { type Lease, type Leases, type LockStore, StoreError, settled } from '../index.js';
+import { type Lease, type Leases, StoreError, settled } from '../index.js';
+import type { ManagedStore } from '../open/managed-store.js';
 import type { Settings } from './arguments.js';
 import { type ExitStatus, exitCodes } from './exit-status.js';
 import { CommandFailed, reportFailure } from './failure.js';
@@ -53,7 +54,7 @@ async function runWithStore(
   reporter: Reporter,
 ): Promise<ExitStatus> {
   const { interruption } = signals;
-  let store: LockStore | undefined;
+  let store: ManagedStore | undefined;
   let lease: Lease | Leases | undefined;
   let hasSucceeded = false;
   let onStart = (_: Promise<ExitStatus | undefined>) => {};
@@ -70,6 +71,8 @@ async function runWithStore(
     hasSucceeded = true;
   };
 
+  reporter.ownersOf = async (name) =>
+    store && (await import('./inspect/inspector.js')).ownersOf(store, settings.prefix, name);
   const retry = new StoreRetry(settings.wait, interruption, (error) => reporter.storeAway(error));
   const attempt = async (signal: AbortSignal) => {
     store ??= await unlessAborted(signal, named.open());
@@ -109,7 +112,11 @@ async function runWithStore(
 }
 
 /** Reports why the command did not run, if it did not, and returns the status to exit with. */
-function statusOf(outcome: Outcome, settings: Settings, reporter: Reporter): ExitStatus {
+async function statusOf(
+  outcome: Outcome,
+  settings: Settings,
+  reporter: Reporter,
+): Promise<ExitStatus> {
   const { wait, also, period = '', conflictExitCode } = settings;
   reporter.end();
   if (outcome.ran) return exitCodes.success;
@@ -119,7 +126,10 @@ function statusOf(outcome: Outcome, settings: Settings, reporter: Reporter): Exi
   }
   const what = also.length > 0 ? 'it or one of the --also locks' : 'it';
   const holds = wait > 0 ? `still holds ${what} after ${durationOf(wait)}` : `holds ${what}`;
-  reporter.tell('info', `another process ${holds}, so the command was not run`);
+  reporter.tell(
+    'info',
+    `another process ${holds}${await reporter.holder()}, so the command was not run`,
+  );
   return conflictExitCode;
 }
 

@@ -1,29 +1,36 @@
 /** Opens the store that the user named, or the default one. */
-import type { LockStore } from '../index.js';
 import type { StoreTarget } from '../open/backend.js';
 import { directoryTarget } from '../open/backends/file.js';
 import { memoryTarget } from '../open/backends/memory.js';
 import { MissingClient, UnusableStore } from '../open/client.js';
 import { UsageError } from '../open/errors.js';
 import { loadStore } from '../open/load.js';
+import type { ManagedStore } from '../open/managed-store.js';
+import type { OpenStoreOptions } from '../open/options.js';
 import { targetsOf } from '../open/store-url.js';
-import type { Settings } from './arguments.js';
+import type { StoreSettings } from './flags.js';
 import { userDirectory } from './home.js';
 
 export interface NamedStore {
   /** Says where the locks are, without any password. */
   readonly description: string;
+  /** The passwords, to remove from messages. */
+  readonly secrets: readonly string[];
   /** @throws UnusableStore; and UsageError, TypeError or RangeError if the store does not accept its options. */
-  open(): Promise<LockStore>;
+  open(options?: OpenStoreOptions): Promise<ManagedStore>;
 }
 
 /** @throws UsageError, whose message contains no password, or UnusableStore if there is no directory for locks. */
-export function storeNamedBy({ store, prefix }: Settings): NamedStore {
+export function storeNamedBy({ store, prefix, owner }: StoreSettings): NamedStore {
   if (store === undefined) {
     const directory = userDirectory();
     // Shown by `-v`, in case the user has forgotten to name a store that several machines share.
     const description = `no store is named; the lock is only for this machine, in ${directory}`;
-    return { description, open: () => connect([directoryTarget(directory)], prefix) };
+    return {
+      description,
+      secrets: [],
+      open: (options) => connect([directoryTarget(directory)], { prefix, owner, ...options }),
+    };
   }
   const targets = targetsOf(store);
   if (targets.includes(memoryTarget)) {
@@ -34,12 +41,17 @@ export function storeNamedBy({ store, prefix }: Settings): NamedStore {
   );
   const majority = targets.length > 1 ? 'a majority of ' : '';
   const description = `the store is ${majority}${names.join(', ')}`;
-  return { description, open: () => connect(targets, prefix) };
+  const secrets = targets.flatMap((target) => target.secrets ?? []);
+  return {
+    description,
+    secrets,
+    open: (options) => connect(targets, { prefix, owner, ...options }),
+  };
 }
 
 /** Members of a quorum connect later, so one that is down does no harm. */
-async function connect(targets: StoreTarget[], prefix: string | undefined): Promise<LockStore> {
-  const store = await loadStore(targets, { prefix }).catch((error) => {
+async function connect(targets: StoreTarget[], options: OpenStoreOptions): Promise<ManagedStore> {
+  const store = await loadStore(targets, options).catch((error) => {
     if (!(error instanceof MissingClient)) throw error;
     const { client } = error;
     throw new UnusableStore(

@@ -90,17 +90,29 @@ export interface How {
   store?: string | undefined;
   env?: NodeJS.ProcessEnv;
   stdio?: Options['stdio'];
+  /** Another build of the command. */
+  program?: string | undefined;
 }
 
 /** Starts dlock. An exit code other than 0 does not reject. */
-export function dlock(args: string[], { store = fileStore(), env = {}, stdio = 'pipe' }: How = {}) {
-  return execa(process.execPath, [cli, ...args], {
+export function dlock(
+  args: string[],
+  { store = fileStore(), env = {}, stdio = 'pipe', program = cli }: How = {},
+) {
+  return execa(process.execPath, [program, ...args], {
     // Node.js 20 reads extra certificates at every start, which triples its time.
     env: { DLOCK_STORE: store, NODE_EXTRA_CA_CERTS: undefined, ...env },
     reject: false,
     stripFinalNewline: false,
     stdio,
   });
+}
+
+/** The output of `dlock --status --json`. */
+export async function statusOf(args: string[], how: How) {
+  const { exitCode, stdout, stderr } = await dlock(['--status', '--json', ...args], how);
+  assert.equal(exitCode, 0, `${stderr}`);
+  return JSON.parse(`${stdout}`);
 }
 
 /** Starts dlock, and resolves once its command is running. */

@@ -1,5 +1,5 @@
-/** Builds the released version from the git history. Its data and programs must keep working. */
-import { join } from 'node:path';
+/** Builds the released versions from the git history. Its data and programs must keep working. */
+import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as today from 'dlock-js';
 import type { FileStore } from 'dlock-js/file';
@@ -10,7 +10,6 @@ import { execa } from 'execa';
 import { temporaryDirectory } from './servers/directories.js';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
-const commit = 'b9411dd';
 
 export type Version = typeof today & {
   FileStore: typeof FileStore;
@@ -21,12 +20,8 @@ export type Version = typeof today & {
 export async function loadReleased(): Promise<
   (Version & { MemcacheStore: typeof MemcacheStore }) | undefined
 > {
-  const git = (...args: string[]) => execa('git', args, { cwd: root, reject: false });
-  if ((await git('cat-file', '-e', `${commit}^{commit}`)).failed) return undefined;
-  const folder = temporaryDirectory();
-  await execa('sh', ['-c', `git archive ${commit} src | tar -x -C "$1"`, 'sh', folder], {
-    cwd: root,
-  });
+  const folder = await sourcesOf('b9411dd');
+  if (!folder) return undefined;
   const outfile = join(folder, 'released.mjs');
   await build({
     stdin: {
@@ -46,5 +41,36 @@ export async function loadReleased(): Promise<
   return import(pathToFileURL(outfile).href);
 }
 
+/** Builds the command of d52b67e, which has all stores, beside that of today. Undefined as above. */
+export async function buildReleasedCommand(cli: string): Promise<string | undefined> {
+  const folder = await sourcesOf('d52b67e');
+  if (!folder) return undefined;
+  const outfile = join(dirname(cli), 'released.js');
+  const entryPoints = [join(folder, 'src/cli/main.ts')];
+  await build({
+    entryPoints,
+    outfile,
+    bundle: true,
+    packages: 'external',
+    platform: 'node',
+    format: 'esm',
+    target: 'node20.11',
+  });
+  return outfile;
+}
+
+async function sourcesOf(commit: string): Promise<string | undefined> {
+  const found = await execa('git', ['cat-file', '-e', `${commit}^{commit}`], {
+    cwd: root,
+    reject: false,
+  });
+  if (found.failed) return undefined;
+  const folder = temporaryDirectory();
+  const unpack = `git archive ${commit} src package.json | tar -x -C "$1"`;
+  await execa('sh', ['-c', unpack, 'sh', folder], { cwd: root });
+  return folder;
+}
+
 /** The reason for skipping tests that need the released version. */
-export const whyNotReleased = `the git history here lacks ${commit}, the released version: run git fetch --unshallow, or clone the repository`;
+export const whyNotReleased =
+  'the git history here lacks the released version: run git fetch --unshallow, or clone the repository';

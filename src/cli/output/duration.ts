@@ -6,3 +6,18 @@ export function durationOf(milliseconds: number): string {
   if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;
   return `${Math.round(seconds / 3_600)} h`;
 }
+
+const units = [
+  ['d', 86_400],
+  ['h', 3_600],
+  ['m', 60],
+  ['s', 1],
+] as const;
+
+/** Formats a time for tables, in its two largest units: `24s`, `3h 12m`. */
+export function spanOf(milliseconds: number): string {
+  const seconds = Math.ceil(milliseconds / 1_000);
+  const [[unit, size] = ['s', 1], next] = units.filter(([, size]) => size <= seconds);
+  const rest = next ? ` ${Math.floor((seconds % size) / next[1])}${next[0]}` : '';
+  return `${Math.floor(seconds / size)}${unit}${rest}`;
+}

@@ -4,6 +4,8 @@ import manifest from '../../../package.json' with { type: 'json' };
 export const version = manifest.version;
 
 export const help = `Usage: dlock [options] <name> -- <command> [argument...]
+       dlock --status [--json] [name [--once PERIOD]]
+       dlock --break [--force] <name> [--once PERIOD]
 
 Runs the command, without a shell, while holding the lock <name>. If another
 process holds the lock, the command is not run. dlock holds the lock until the
@@ -55,6 +57,12 @@ Options:
                    the exit code if another process holds the lock; default: 75
   --grace TIME     the time between SIGTERM and SIGKILL when dlock stops the
                    command, at most a third of the ttl; default: 5s
+  --status         show who holds the locks; with a name, also its periods
+  --json           with --status: print JSON
+  --break          take the lock from its holder; it stays taken until that
+                   lease would have expired, so that the holder stops first
+  --force          with --break: free the lock at once; if the holder is alive,
+                   two processes may work at the same time
   -q, --quiet      print only errors and warnings
   -v, --verbose    name the store, and report each step
   -h, --help       show this text
@@ -65,6 +73,8 @@ A TIME is a number with a unit: 500ms, 30s, 5m, 1h, 7d. There are no months.
 Environment:
   DLOCK_STORE      the store, unless --store is given; dlock never prints a
                    password in it
+  DLOCK_OWNER      what --status shows for this run, or "off"; default: the host
+                   name and the process id
 The command also gets these variables:
   DLOCK_NAME       the name of the lock
   DLOCK_FENCE      a number that increases with each holder of the lock; not

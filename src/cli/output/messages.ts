@@ -10,7 +10,7 @@ import { write } from 'node:fs';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
 import { pause } from '../../base/clock.js';
-import type { Verbosity } from '../arguments.js';
+import type { Verbosity } from '../flags.js';
 
 const writeTo = promisify(write);
 const stderr = 2;
@@ -39,6 +39,11 @@ export class Messages {
     const line = `${this.#format(text)}\n`;
     this.#write(this.#hasProgressLine ? eraseLine + line : line);
     this.#hasProgressLine = false;
+  }
+
+  /** Whether a wait shows at all: in the progress line, or in the details. */
+  get showsWaiting(): boolean {
+    return isTerminal || this.#verbosity === 'verbose';
   }
 
   /** Replaces the progress line; without `text`, erases it. */
@@ -82,7 +87,7 @@ function columns(): number {
 }
 
 /** Escapes control characters, so that the name of a lock cannot move the cursor or fake another line. */
-function escapeControls(text: string): string {
+export function escapeControls(text: string): string {
   return text.replace(
     /[\p{Cc}\p{Cf}\u2028\u2029]/gu,
     (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,

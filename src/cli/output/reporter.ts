@@ -19,14 +19,20 @@ export class Reporter {
   /** The failures of the store that were reported since its last success. */
   readonly #reported = new Set<string>();
   #trouble: string | undefined;
+  /** The lock that was refused last. */
+  #refused: string;
+  /** Set once the store is open. Resolves to the owners of a lock, if the store knows them. */
+  ownersOf: (name: string) => Promise<string | undefined> = async () => undefined;
 
   constructor(settings: Settings, messages: Messages) {
     this.#settings = settings;
     this.#messages = messages;
+    this.#refused = settings.name;
     const detail = ({ name, period }: LeaseEvent, text: string) =>
       messages.write('detail', `${lockNamed(name, period)}: ${text}`);
     subscribe('refused', ({ name, period }) => {
       this.#isStoreAway = false;
+      this.#refused = name;
       if (period === undefined) this.#waitStarted(name);
     });
     subscribe('granted', (event) => {
@@ -57,6 +63,12 @@ export class Reporter {
   /** Why the store failed last; undefined once it has granted or renewed a lease since. */
   get trouble(): string | undefined {
     return this.#trouble;
+  }
+
+  /** Resolves to the holder of the lock that was refused last, in brackets after a space; empty if it is unknown. */
+  async holder(): Promise<string> {
+    const owners = this.#settings.verbosity !== 'quiet' && (await this.ownersOf(this.#refused));
+    return owners ? ` (${owners})` : '';
   }
 
   /** Writes a message about the lock `name`. */
@@ -106,9 +118,20 @@ export class Reporter {
     const limit = wait === Infinity ? '' : ` of ${durationOf(wait)}`;
     this.tell('detail', 'another process holds it; waiting', name);
     const start = performance.now();
+    let holder = '';
+    const lookUp = async () => {
+      const found = await this.holder();
+      if (this.#awaited !== name) return;
+      if (found && found !== holder) this.tell('detail', `another process holds it${found}`, name);
+      holder = found;
+    };
+    let ticks = 0;
     const show = () => {
+      if (ticks++ % 10 === 0 && this.#messages.showsWaiting) void lookUp();
       const seconds = Math.round((performance.now() - start) / 1_000);
-      this.#messages.progress(`waiting for the holder of ${lockNamed(name)}: ${seconds} s${limit}`);
+      this.#messages.progress(
+        `waiting for the holder of ${lockNamed(name)}${holder}: ${seconds} s${limit}`,
+      );
     };
     show();
     this.#progress = setInterval(show, 1_000);

@@ -1,8 +1,10 @@
 /** The command on a cluster of Redis, and through sentinels. */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
+import { acquire } from 'dlock-js';
+import { openStore } from 'dlock-js/open';
 import { eventually } from '../../../src/testing/fixture.js';
-import { dlock as start } from '../../support/command.js';
+import { dlock as start, statusOf } from '../../support/command.js';
 import { startCluster } from '../../support/servers/cluster.js';
 import { ask } from '../../support/servers/ports.js';
 import { startSentinelGroup } from '../../support/servers/sentinel.js';
@@ -37,6 +39,19 @@ for (const [name, store] of Object.entries(stores)) {
     first.stdin?.end('go on\n');
     assert.equal((await first).exitCode, 0);
     assert.equal((await third).exitCode, 0);
+  });
+
+  test(`${name}: --status lists the locks of all nodes, and --break frees one`, async () => {
+    await using opened = await openStore(store, { prefix: 'list:' });
+    // Each of the first three is on another node.
+    const names = ['a', 'b', 'c', 'd', 'e', 'f'].map((tag) => `{${tag}}`);
+    for (const each of names) await acquire(opened, each, { ttl: '5m', renew: false });
+    await dlock(store, '--prefix', 'list:', '--break', '--force', '{f}');
+    const { locks } = await statusOf(['--prefix', 'list:'], { store });
+    assert.deepEqual(
+      locks.map((lock: { name: string }) => lock.name),
+      names.slice(0, -1),
+    );
   });
 }
 

@@ -42,6 +42,15 @@ test('invalid arguments are refused with their cause', () => {
     [['deploy', 'helm', '--version', '2'], /put -- between/],
     [['backup', 'rsync', '-a'], /Unknown option '-a'; put -- between/],
     [['backup', 'du', '-h', '--', '.'], /one name of a lock/],
+    [['status'], /put -- between .* dlock --status$/],
+    [['break', 'job'], /put -- between .* dlock --break NAME$/],
+    [['--status', 'job', '--', 'true'], /one lock, and no command/],
+    [['--status', '--ttl', '5s'], /--ttl cannot be combined with --status/],
+    [['--status', '--once', 'today'], /--once requires the name/],
+    [['--status', '--break', 'job'], /choose one/],
+    [['--break'], /--break requires the name/],
+    [['--force', 'job', '--', 'true'], /--force requires --break/],
+    [['--json', '--break', 'job'], /--json requires --status/],
     [['-h', 'job', '--', 'true'], /cannot be combined with a command/],
   ];
   for (const [args, message] of wrong) assert.throws(() => readArguments(args, {}), message);
@@ -54,6 +63,13 @@ test('DLOCK_STORE is refused if it is empty or in quotation marks, and is not sh
   for (const url of ['"redis://:secret@127.0.0.1:1"', "'redis://:secret@127.0.0.1:1'"]) {
     assert.throws(reading(url), /^(?!.*secret).*DLOCK_STORE begins with a quotation mark/);
   }
+});
+
+test('DLOCK_OWNER replaces the owner, or turns it off', () => {
+  const owners = [undefined, 'pod-7\n', '', 'off', 'x'.repeat(200)].map(
+    (DLOCK_OWNER) => (readArguments(['status', '--', 'true'], { DLOCK_OWNER }) as Settings).owner,
+  );
+  assert.deepEqual(owners, [undefined, 'pod-7', '', '', 'x'.repeat(100)]);
 });
 
 test('1M is a minute in every option, with a warning', () => {

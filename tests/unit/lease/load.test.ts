@@ -39,7 +39,9 @@ describe('a store that allows one attempt in flight', () => {
     store.answers.acquire = [after(1_000, refused)];
     const controller = new AbortController();
     const first = tryAcquire(store, 'first');
-    const aborted = assert.rejects(tryAcquire(store, 'aborted', { signal: controller.signal }), { name: 'AbortError' });
+    const aborted = assert.rejects(tryAcquire(store, 'aborted', { signal: controller.signal }), {
+      name: 'AbortError',
+    });
     const timedOut = assert.rejects(acquire(store, 'timed out', { wait: 100 }), StoreError);
     const last = tryAcquire(store, 'last');
     controller.abort();

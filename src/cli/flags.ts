@@ -1,0 +1,100 @@
+/** dlock's options, and the settings that all of its uses share. */
+import { parseArgs } from 'node:util';
+import { UsageError } from '../open/errors.js';
+
+export type Verbosity = 'quiet' | 'normal' | 'verbose';
+
+export interface StoreSettings {
+  /** The URL of the store; undefined for the directory of the user. */
+  readonly store: string | undefined;
+  /** The prefix of the store's keys; undefined for the library's default. */
+  readonly prefix: string | undefined;
+  /** From DLOCK_OWNER; empty: none is recorded. Undefined for the library's default. */
+  readonly owner?: string | undefined;
+  readonly verbosity: Verbosity;
+}
+
+const options = {
+  store: { type: 'string' },
+  prefix: { type: 'string' },
+  ttl: { type: 'string', default: '30s' },
+  wait: { type: 'string', default: '0' },
+  'min-hold': { type: 'string', default: '0' },
+  'max-hold': { type: 'string' },
+  also: { type: 'string', multiple: true },
+  limit: { type: 'string', short: 'n' },
+  shared: { type: 'boolean' },
+  once: { type: 'string' },
+  retain: { type: 'string' },
+  'conflict-exit-code': { type: 'string', short: 'E', default: '75' },
+  grace: { type: 'string', default: '5s' },
+  status: { type: 'boolean' },
+  json: { type: 'boolean' },
+  break: { type: 'boolean' },
+  force: { type: 'boolean' },
+  quiet: { type: 'boolean', short: 'q' },
+  verbose: { type: 'boolean', short: 'v' },
+  help: { type: 'boolean', short: 'h' },
+  version: { type: 'boolean' },
+} as const;
+
+export const missingDashes = 'put -- between the name of the lock and the command';
+/** Options of flock that dlock does not have, and what to write instead. */
+const flockOptions: Record<string, string> = {
+  '-c': 'for a shell, write -- sh -c',
+  '-s': 'flock -s is dlock --shared',
+  '-w': 'flock -w 10 is dlock --wait 10s',
+  '-x': 'a lock is exclusive unless --shared is given',
+};
+
+export type Parsed = ReturnType<typeof parse>;
+
+export function parse(args: string[], hasDashes: boolean) {
+  try {
+    return parseArgs({ args, options, allowPositionals: true, tokens: true });
+  } catch (error) {
+    const [firstSentence = ''] = (error as Error).message.split(/\.?\s*\n|\. /);
+    const [, option = ''] = /'(-\w)'/.exec(firstSentence) ?? [];
+    const advice = flockOptions[option] ?? (hasDashes ? undefined : missingDashes);
+    throw new UsageError(advice ? `${firstSentence}; ${advice}` : firstSentence);
+  }
+}
+
+export function readStoreSettings(
+  { values }: Parsed,
+  environment: NodeJS.ProcessEnv,
+): StoreSettings {
+  return {
+    store: readStore(values.store, environment.DLOCK_STORE),
+    prefix: values.prefix,
+    verbosity: values.quiet ? 'quiet' : values.verbose ? 'verbose' : 'normal',
+  };
+}
+
+/**
+ * Removes newlines, with which a value from a file may end. Refuses quotation marks: only a shell removes those, and
+ * the value may come from elsewhere.
+ */
+function readStore(option: string | undefined, variable: string | undefined): string | undefined {
+  const source = option === undefined ? 'the value of DLOCK_STORE' : 'the URL of --store';
+  const store = (option ?? variable)?.replace(/[\t\r\n]/g, '').trim();
+  throwFirst([
+    [
+      store === '',
+      `${source} is empty; name a store, or remove it for a lock on this machine only`,
+    ],
+    [
+      /^["'`\u201c\u2018]/.test(store ?? ''),
+      `${source} begins with a quotation mark; remove the quotes, which only a shell strips, not docker --env-file`,
+    ],
+  ]);
+  return store;
+}
+
+/** @throws UsageError with the message of the first rule that is broken. */
+export function throwFirst(
+  rules: readonly [isBroken: boolean | undefined, message: string][],
+): void {
+  const [, message] = rules.find(([isBroken]) => isBroken) ?? [];
+  if (message !== undefined) throw new UsageError(message);
+}

@@ -1,0 +1,52 @@
+/** Reads the arguments of `--status` and `--break`. */
+import { UsageError } from '../../open/errors.js';
+import { type Parsed, readStoreSettings, type StoreSettings, throwFirst } from '../flags.js';
+
+/** A request for `--status` or `--break`. */
+export type Inspection = StoreSettings & {
+  /** The period of `--once`; undefined without it. */
+  readonly period: string | undefined;
+} & (
+    | { readonly action: 'status'; readonly name: string | undefined; readonly isJson: boolean }
+    | { readonly action: 'break'; readonly name: string; readonly isForced: boolean }
+  );
+
+const inspectionOptions = [
+  'status',
+  'json',
+  'break',
+  'force',
+  'store',
+  'prefix',
+  'once',
+  'quiet',
+  'verbose',
+];
+
+/** @param rest may be a name that begins with `-`. */
+export function readInspection(
+  parsed: Parsed,
+  rest: string[] = [],
+  environment: NodeJS.ProcessEnv,
+): Inspection {
+  const { values, positionals, tokens } = parsed;
+  const flag = values.status ? '--status' : '--break';
+  const [name, ...more] = [...positionals, ...rest];
+  const other = tokens.find(
+    (token) => token.kind === 'option' && !inspectionOptions.includes(token.name),
+  );
+  throwFirst([
+    [values.status && values.break, 'choose one of --status and --break'],
+    [other !== undefined, `${Object(other).rawName} cannot be combined with ${flag}`],
+    [
+      more.length > 0,
+      `${flag} takes the name of one lock, and no command; quote a name with spaces`,
+    ],
+    [name === '', 'the name of the lock is empty'],
+    [name === undefined && values.once !== undefined, '--once requires the name of the lock'],
+  ]);
+  const common = { ...readStoreSettings(parsed, environment), period: values.once };
+  if (values.status) return { ...common, action: 'status', name, isJson: values.json === true };
+  if (name === undefined) throw new UsageError('--break requires the name of the lock');
+  return { ...common, action: 'break', name, isForced: values.force === true };
+}

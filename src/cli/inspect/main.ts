@@ -1,0 +1,49 @@
+/** Runs `dlock --status` and `dlock --break`: opens the store, and reports its failures. */
+import { reasonOf } from '../../base/errors.js';
+import { UsageError } from '../../open/errors.js';
+import type { ManagedStore } from '../../open/managed-store.js';
+import { redacted } from '../../open/redact.js';
+import { exitCodes } from '../exit-status.js';
+import { withRemedy } from '../output/hints.js';
+import { Messages } from '../output/messages.js';
+import { muteClients } from '../output/mute.js';
+import { print } from '../output/print.js';
+import { storeNamedBy } from '../store.js';
+import type { Inspection } from './arguments.js';
+import { breakLock } from './break.js';
+import { inspectorOf } from './inspector.js';
+import { status } from './status.js';
+import { Survey } from './survey.js';
+
+/** Resolves to the exit code. @throws UsageError. */
+export async function inspect(inspection: Inspection): Promise<number> {
+  const messages = new Messages(inspection.verbosity);
+  let secrets: readonly string[] = [];
+  const reasonFor = (error: unknown) => withRemedy(redacted(reasonOf(error), secrets));
+  // Some clients throw outside of any request, which then times out.
+  process.on('uncaughtException', (error) => messages.write('detail', reasonFor(error)));
+  const { stdout } = process;
+  let store: ManagedStore | undefined;
+  try {
+    const named = storeNamedBy(inspection);
+    secrets = named.secrets;
+    // An operator's shell easily lacks DLOCK_STORE, and an empty list would then mislead.
+    messages.write(inspection.store === undefined ? 'info' : 'detail', named.description);
+    muteClients();
+    store = await named.open({ createTable: false });
+    const inspector = await inspectorOf(store, inspection.prefix);
+    const survey = new Survey(inspector, secrets);
+    let exitCode: number = exitCodes.success;
+    if (inspection.action === 'status') await print(await status(survey, inspection), stdout);
+    else exitCode = await breakLock({ store, inspector, survey, messages }, inspection);
+    for (const note of survey.notes) messages.write('info', note);
+    return exitCode;
+  } catch (error) {
+    const isInvalid = !store && (error instanceof TypeError || error instanceof RangeError);
+    if (isInvalid) throw new UsageError(reasonOf(error));
+    messages.write('error', `the store cannot be used: ${reasonFor(error)}`);
+    return exitCodes.storeUnavailable;
+  } finally {
+    await messages.flushed();
+  }
+}

@@ -1,0 +1,98 @@
+/** Reads and breaks locks in MySQL and MariaDB, for the command. `places.ts` explains the rows of waiting processes. */
+import type { Pool, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
+import { doneToken } from '../../base/names.js';
+import {
+  brokenToken,
+  hashOf,
+  holderOf,
+  type Inspector,
+  isListed,
+  type LockStatus,
+  pageSize,
+} from '../shared/inspect.js';
+import { sha256 } from '../shared/sha256.js';
+import { rangeOf } from './places.js';
+import { defaultTable, longestLabel, now, quoted } from './statements.js';
+
+/** Times are in microseconds since 1970. */
+interface Row extends RowDataPacket {
+  readonly id: Buffer;
+  readonly holder: Buffer;
+  readonly ends: number;
+  readonly fence: number;
+  readonly now: number;
+  readonly name?: Buffer | null;
+  readonly owner?: Buffer | null;
+}
+
+const isPlace = 'RIGHT(id, 16) = LEFT(holder, 16)';
+const markers = new Map([doneToken, brokenToken].map((token) => [sha256(token), token]));
+
+export function inspectMysql(pool: Pool, name = defaultTable): Inspector {
+  const table = quoted(name);
+  const notes = new Set<string>();
+
+  /** The locks that are held. */
+  async function select(rest: string, values: string[]): Promise<Row[]> {
+    const text = `SELECT locks.*, ${now} AS now FROM ${table} AS locks WHERE ends > ${now} AND NOT ${isPlace} AND ${rest}`;
+    const [rows, columns] = await pool.query<Row[]>(text, values);
+    if (!columns.some(({ name }) => name === 'owner')) {
+      const added = ['name', 'owner'].map((column) => `ADD ${column} VARBINARY(${longestLabel})`);
+      notes.add(
+        `the table has no names and owners; to record them: ALTER TABLE ${table} ${added.join(', ')};`,
+      );
+    }
+    return rows;
+  }
+
+  /** How many processes wait, by the first half of a lock's id. */
+  async function countPlaces(range: string[]): Promise<Map<string, number>> {
+    const text = `SELECT LOWER(HEX(LEFT(id, 16))) AS half, COUNT(*) AS places FROM ${table}
+      WHERE id BETWEEN UNHEX(?) AND UNHEX(?) AND ends > ${now} AND ${isPlace} GROUP BY 1`;
+    const [rows] = await pool.query<RowDataPacket[]>(text, range);
+    return new Map(rows.map(({ half, places }) => [half, places]));
+  }
+
+  return {
+    notes,
+    async read(name) {
+      const id = sha256(name);
+      const [rows, places] = await Promise.all([
+        select('id = UNHEX(?)', [id]),
+        countPlaces(rangeOf(id)),
+      ]);
+      return statusOf(name, id, rows, places);
+    },
+    async *list(start) {
+      const places = await countPlaces(['00', 'f'.repeat(64)]);
+      for (let after: string | undefined = ''; after !== undefined; ) {
+        const rows: Row[] = await select(`id > UNHEX(?) ORDER BY id LIMIT ${pageSize}`, [after]);
+        after = rows[pageSize - 1]?.id.toString('hex');
+        yield rows.flatMap((row) => {
+          const [id, name] = [row.id.toString('hex'), `${row.name ?? ''}`];
+          const isNameInexact = sha256(name) !== id;
+          const status = statusOf(name || `sha256=${id}`, id, [row], places);
+          return !name || isListed(name, start) ? [{ ...status, isNameInexact }] : [];
+        });
+      }
+    },
+    async replace(name, holder, token) {
+      const text = `UPDATE ${table} SET holder = UNHEX(?) WHERE id = UNHEX(?) AND holder = UNHEX(?) AND ends > ${now}`;
+      const [result] = await pool.query<ResultSetHeader>(text, [
+        sha256(token),
+        sha256(name),
+        hashOf(holder),
+      ]);
+      return result.affectedRows === 1;
+    },
+  };
+}
+
+function statusOf(name: string, id: string, rows: Row[], places: Map<string, number>): LockStatus {
+  const holders = rows.map(({ holder, ends, fence, now, owner: record }) => {
+    const hash = holder.toString('hex');
+    const token = markers.get(hash) ?? hash;
+    return holderOf({ token, expiresIn: (ends - now) / 1_000, record, fence, now: now / 1_000 });
+  });
+  return { name, holders, waiting: places.get(id.slice(0, 32)) ?? 0 };
+}

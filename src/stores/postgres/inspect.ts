@@ -1,0 +1,87 @@
+/** Reads and breaks locks in PostgreSQL, for the command. `queue-statements.ts` explains the columns. */
+import type { Pool } from 'pg';
+import { holderOf, type Inspector, isListed, type LockStatus } from '../shared/inspect.js';
+import { Keys, shownNameOf } from './keys.js';
+import { defaultTable, quotedTable } from './schema.js';
+import { keyOf, now } from './statements.js';
+
+/** Large, since the server may sort the whole table for each page. */
+const pageSize = 5_000;
+
+/** Times are in milliseconds since 1970. */
+interface Row {
+  readonly id: string;
+  readonly name: string;
+  readonly token: string;
+  readonly fence: string;
+  readonly ends: number;
+  readonly now: number;
+  readonly holders: Record<string, [ends: number, fence?: number, owner?: string]> | null;
+  readonly queue: [id: string, ends: number][] | null;
+}
+
+export function inspectPostgres(pool: Pool, prefix: string, name = defaultTable): Inspector {
+  const table = quotedTable('dlock', name);
+  const keys = new Keys(prefix);
+  const select = async (rest: string, values: unknown[]) => {
+    const columns = `encode(key, 'hex') AS id, name, token, fence, holders, queue, ${now} AS now,
+      CAST(extract(epoch FROM ends) * 1000 AS float8) AS ends`;
+    return (await pool.query<Row>(`SELECT ${columns} FROM ${table} WHERE ${rest}`, values)).rows;
+  };
+
+  return {
+    async read(name) {
+      const [row] = await select(`key = ${keyOf('$1')}`, [keys.of(name).key]);
+      return row ? statusOf(name, row) : { name, holders: [], waiting: 0 };
+    },
+    async *list(start) {
+      const isInUse = 'ends > statement_timestamp() OR queue IS NOT NULL';
+      const page = `key > ${keyOf('$1')} AND starts_with(name, $2) AND (${isInUse}) ORDER BY key LIMIT ${pageSize}`;
+      for (let after: string | undefined = ''; after !== undefined; ) {
+        const rows: Row[] = await select(page, [after, shownNameOf(prefix + start)]);
+        after = rows[pageSize - 1]?.id;
+        yield rows.flatMap((row) => {
+          // The column has `?` for the NULs of a period, and for other characters that are not printable ASCII.
+          const name = (start + row.name.slice((prefix + start).length)).replace(
+            /^\?\?\["/,
+            '\0\0["',
+          );
+          const status = { ...statusOf(name, row), isNameInexact: keys.of(name).key !== row.id };
+          return isListed(name, start) && (status.holders.length > 0 || status.waiting)
+            ? [status]
+            : [];
+        });
+      }
+    },
+    async replace(name, holder, token) {
+      const entry = `jsonb_build_array(holders -> mine -> 0, holders -> mine -> 1)`;
+      const [change, isHeld] = holder.isShared
+        ? [
+            `holders = holders - mine || jsonb_build_object(heir, ${entry})`,
+            `token = '>shared' AND jsonb_exists(holders, mine)`,
+          ]
+        : ['token = heir, holders = NULL', 'token = mine'];
+      const text = `UPDATE ${table} SET ${change} FROM (SELECT CAST($2 AS text) AS mine, CAST($3 AS text) AS heir) AS tokens
+        WHERE key = ${keyOf('$1')} AND ends > statement_timestamp() AND ${isHeld}`;
+      return (await pool.query(text, [keys.of(name).key, holder.token, token])).rowCount === 1;
+    },
+  };
+}
+
+function statusOf(name: string, { token, fence, ends, now, holders, queue }: Row): LockStatus {
+  // Without a token, `holders` is the place of a process that polls, for which the lock is reserved.
+  const exclusive = [token || (holders ? '>' : ''), [ends, Number(fence), holders?.owner]] as const;
+  const all = token === '>shared' ? Object.entries(holders ?? {}) : [exclusive];
+  const live = all.flatMap(([each, [ends, fence, record]]) =>
+    each && ends > now
+      ? [{ token: each, isShared: token === '>shared', expiresIn: ends - now, record, fence, now }]
+      : [],
+  );
+  const granted = live.filter(({ token }) => !token.startsWith('>'));
+  const places = (queue ?? []).filter(([, ends]) => ends > now);
+  return {
+    name,
+    holders: granted.map(holderOf),
+    waiting: live.length - granted.length + places.length,
+  };
+}

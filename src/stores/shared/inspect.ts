@@ -1,0 +1,93 @@
+/** How `dlock --status` and `dlock --break` reach a store. Only the command imports the files named `inspect.ts`. */
+import { clock } from '../../base/clock.js';
+import { isPeriodLock } from '../../base/names.js';
+import { within } from '../../base/time-limit.js';
+import { defaults } from './options.js';
+import { readOwner } from './owner.js';
+import { sha256 } from './sha256.js';
+
+export interface Inspector {
+  /** Only reads. */
+  read(name: string): Promise<LockStatus>;
+  /**
+   * Reads, in pages, the locks that are held or awaited and whose names may begin with `start`. If that is empty, it
+   * leaves out the periods of `once`.
+   */
+  list(start: string): AsyncIterable<readonly LockStatus[]>;
+  /**
+   * Puts `token` in the place of a holder, with the same expiry and fence, in one atomic step. Resolves to false if that
+   * holder no longer has the lock.
+   */
+  replace(name: string, holder: Holder, token: string): Promise<boolean>;
+  /** What the calls so far could not tell, and why. */
+  readonly notes?: ReadonlySet<string>;
+}
+
+export interface LockStatus {
+  readonly name: string;
+  /** True if the store has only a hash of the name, or a part of it. */
+  readonly isNameInexact?: boolean;
+  readonly holders: readonly Holder[];
+  /** How many processes wait, including one for which the lock is reserved. Undefined: the store keeps no queue. */
+  readonly waiting: number | undefined;
+}
+
+/** Times are in milliseconds. Undefined: the store cannot tell. */
+export interface Holder {
+  /** In MySQL, its SHA-256. */
+  readonly token: string;
+  readonly isShared: boolean;
+  readonly owner: string | undefined;
+  readonly fence: number | undefined;
+  readonly heldFor: number | undefined;
+  readonly expiresIn: number | undefined;
+}
+
+/** The token in the place of a holder whose lease was broken. In a shared lock, it has a suffix. */
+export const brokenToken = 'broken';
+
+export const defaultPrefix = defaults.prefix;
+
+/** How many locks one request reads. */
+export const pageSize = 1_000;
+
+interface StoredHolder {
+  readonly token: string;
+  readonly isShared?: boolean;
+  readonly expiresIn: number | undefined;
+  /** See `owner.ts`. */
+  readonly record?: unknown;
+  readonly fence?: number | undefined;
+  /** The time of the store, if its fence is the time of the grant in microseconds. */
+  readonly now?: number | undefined;
+}
+
+export function holderOf(stored: StoredHolder): Holder {
+  const { token, isShared = false, expiresIn, record, fence, now } = stored;
+  const owner = readOwner(token, record);
+  const age = fence && now ? now - fence / 1_000 : owner && clock.wall() - owner.since;
+  const heldFor = age === undefined ? undefined : Math.max(0, age);
+  return { token, isShared, owner: owner?.label, fence, heldFor, expiresIn };
+}
+
+/** The same for a holder in every kind of store. */
+export function hashOf({ token }: Holder): string {
+  return token.length === 64 ? token : sha256(token);
+}
+
+/** Throws if a page takes longer than `ms` milliseconds. */
+export async function* pagesWithin<Page>(
+  ms: number,
+  pages: AsyncIterable<Page>,
+): AsyncGenerator<Page> {
+  for (const iterator = pages[Symbol.asyncIterator](); ; ) {
+    const { done, value } = await within(ms, 'no answer', iterator.next());
+    if (done) return;
+    yield value;
+  }
+}
+
+/** See `Inspector.list`. */
+export function isListed(name: string, start: string): boolean {
+  return start ? name.startsWith(start) : !isPeriodLock(name);
+}

@@ -1,0 +1,157 @@
+/** `--status` and `--break` on every store. */
+import assert from 'node:assert/strict';
+import { hostname } from 'node:os';
+import { after, before, describe, test } from 'node:test';
+import { acquire, adopt, type Lease, once, tryAcquire } from 'dlock-js';
+import { eventually } from '../../../src/testing/fixture.js';
+import { cli, dlock, fresh, lines, running, statusOf } from '../../support/command.js';
+import { everyStore, open } from '../../support/every-store.js';
+import { buildReleasedCommand, whyNotReleased } from '../../support/released.js';
+
+let released: Promise<string | undefined> | undefined;
+
+describe('on call', { concurrency: 3 }, () => {
+  for (const { kind, start, skip = false, hasFences = true, canShare = true } of everyStore) {
+    describe(kind, { skip, concurrency: true }, () => {
+      let server: Awaited<ReturnType<typeof start>>;
+      let store: Awaited<ReturnType<typeof open>>;
+      const how = () => ({ store: server.url });
+      const hasQueue = kind !== 'a quorum';
+      before(async () => {
+        server = await start();
+        store = await open(server.url, { owner: 'web-3 \u00e9\u001b', ttl: '5m' });
+      });
+      after(async () => {
+        await store[Symbol.asyncDispose]();
+        await server[Symbol.asyncDispose]();
+      });
+
+      /** Extends a lease until the store shows an owner for each holder. */
+      async function named(...leases: Lease[]) {
+        await eventually(
+          'the owner is recorded',
+          async () => {
+            for (const lease of leases) await lease.extend();
+            const { locks } = await statusOf([`${leases[0]?.name}`], how());
+            return locks[0].holders.every(({ owner }: { owner: unknown }) => owner !== null);
+          },
+          60_000,
+        );
+      }
+
+      for (const version of ['today', 'd52b67e']) {
+        test(`--break stops a hung job of ${version} before a waiter starts, and frees its period`, async (t) => {
+          if (version !== 'today') released ??= buildReleasedCommand(cli);
+          const program = version === 'today' ? cli : await released;
+          if (!program) return t.skip(whyNotReleased);
+          const [name, log] = [`import-${version}`, fresh('log')];
+          const job = ['--ttl', '12s', '--once', 'today', name];
+          const hang = `echo hung $DLOCK_FENCE >> ${log}; trap 'echo stopped >> ${log}; exit' TERM; sleep 600 & wait`;
+          const { started: hung } = await running(job, hang, { ...how(), program });
+          const work = ['sh', '-c', `echo ran $DLOCK_FENCE >> ${log}`];
+          const waiters = [1, 2].map(() => dlock(['--wait', '5m', ...job, '--', ...work], how()));
+
+          const owner = version === 'today' ? `${hostname()} pid ${hung.pid}` : null;
+          await eventually(
+            'the holder and both waiters show',
+            async () => {
+              const [{ holders, waiting }] = (await statusOf([name], how())).locks;
+              return holders[0].owner === owner && waiting === (hasQueue ? 2 : null);
+            },
+            120_000,
+          );
+
+          // These stores have no name of the period. A holder of today frees its period by itself.
+          const isHashed = version !== 'today' && ['MySQL', 'Memcached', 'files'].includes(kind);
+          const broken = await dlock(
+            ['--break', name, ...(isHashed ? ['--once', 'today'] : [])],
+            how(),
+          );
+          assert.equal(broken.exitCode, 0, `${broken.stderr}`);
+          const took = `took "${name}" from ${owner ?? 'an unknown holder'}; it is free in \\d+s`;
+          assert.match(`${broken.stderr}`, new RegExp(`^dlock: ${took}`));
+          assert.equal((await hung).exitCode, 76);
+          for (const { exitCode, stderr } of await Promise.all(waiters))
+            assert.equal(exitCode, 0, `${stderr}`);
+          const events = (await lines(log)).map((line) => line.split(' '));
+          assert.deepEqual(
+            events.map(([word]) => word),
+            ['hung', 'stopped', 'ran'],
+          );
+          if (hasFences) assert.ok(Number(events[2]?.[1]) > Number(events[0]?.[1]));
+        });
+      }
+
+      test('the list names the holder; a broken lock stays taken until --force frees it', async () => {
+        const name = kind === 'Memcached' ? 'customer:42' : 'customer 42';
+        const lease = await acquire(store, name);
+        await named(lease);
+        const { stdout } = await dlock(['--status'], how());
+        assert.match(`${stdout}`, /^LOCK +HOLDER +HELD FOR +EXPIRES IN +WAITING\n/);
+        assert.match(
+          `${stdout}`,
+          /^customer.42 +web-3 é\\u\{1b\} +(\dm )?\d+s +[345]m \d+s +[0-]$/m,
+        );
+        assert.doesNotMatch(`${stdout}`, /"today"/);
+
+        assert.equal((await dlock(['--break', name], how())).exitCode, 0);
+        await assert.rejects(lease.extend(), { code: 'ERR_DLOCK_LEASE_LOST' });
+        await lease.release();
+        assert.equal(await tryAcquire(store, name), null);
+        const [holder] = (await statusOf([name], how())).locks[0].holders;
+        assert.ok(holder.broken && holder.owner === null && holder.expiresIn > 120_000);
+
+        const forced = await dlock(['--break', '--force', name], how());
+        assert.match(`${forced.stderr}`, /it is free now\n.*beside the next holder/s);
+        await using next = await tryAcquire(store, name);
+        assert.ok(next && (!hasFences || Number(next.fence) > Number(lease.fence)));
+      });
+
+      test('a holder shows as unknown, not as its predecessor, and under its own name once it adopts', async () => {
+        const first = await acquire(store, 'report');
+        await named(first);
+        await first.release();
+        const second = await acquire(store, 'report');
+        const ownerNow = async () => (await statusOf(['report'], how())).locks[0].holders[0].owner;
+        await using other = await open(server.url, { owner: 'worker-1' });
+        const ticket = second.handOver();
+        assert.equal(await ownerNow(), null);
+        await using _adopted = await adopt(other, ticket);
+        await eventually(
+          'the adopter shows',
+          async () => (await ownerNow()) === 'worker-1',
+          60_000,
+        );
+      });
+
+      test('the periods of a lock show as done', async () => {
+        await once(store, 'nightly', '2026-12-25', () => {});
+        const all = await statusOf(['nightly'], how());
+        const one = await statusOf(['nightly', '--once', '2026-12-25'], how());
+        const states = ({ periods }: typeof all) =>
+          periods.map(({ period, state }: never) => [period, state]);
+        assert.deepEqual(states(one), [['2026-12-25', 'done']]);
+        if (kind === 'Memcached') assert.match(all.notes.join(), /cannot be listed.*--once/);
+        else assert.deepEqual(states(all), states(one));
+      });
+
+      test('a shared lock shows each holder, and is taken from all', {
+        skip: !canShare && 'it has no shared locks',
+      }, async () => {
+        const share = () => acquire(store, 'readers', { limit: Infinity });
+        const leases = [await share(), await share()];
+        await named(...leases);
+        const { holders } = (await statusOf(['readers'], how())).locks[0];
+        const shown = holders.map(({ token }: { token: string }) => token);
+        assert.deepEqual(shown.sort(), leases.map(({ token }) => token.slice(0, 8)).sort());
+        assert.equal((await dlock(['--break', 'readers'], how())).exitCode, 0);
+        for (const lease of leases)
+          await assert.rejects(lease.extend(), { code: 'ERR_DLOCK_LEASE_LOST' });
+        assert.equal(await tryAcquire(store, 'readers'), null);
+        await dlock(['--break', '--force', 'readers'], how());
+        await using writer = await tryAcquire(store, 'readers');
+        assert.ok(writer);
+      });
+    });
+  }
+});
