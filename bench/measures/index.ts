@@ -7,6 +7,7 @@ import { loss } from './loss.js';
 import { lostReply } from './lost-reply.js';
 import type { Measure } from './measure.js';
 import { schedules } from './schedules.js';
+import { status } from './status.js';
 import { turns } from './turns.js';
 
 export const measures: { readonly [name: string]: Measure } = {
@@ -19,4 +20,5 @@ export const measures: { readonly [name: string]: Measure } = {
   loss,
   'lost-reply': lostReply,
   schedules,
+  status,
 };
