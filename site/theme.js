@@ -14,6 +14,7 @@ export const manual = {
     'docs/shutdown.md',
     'docs/sharing.md',
     'docs/troubleshooting.md',
+    'docs/status.md',
     'docs/testing.md',
     'docs/migrating.md',
   ],
