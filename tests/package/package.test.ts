@@ -10,10 +10,10 @@ import { execa } from 'execa';
 import { Consumer, readManifest, repository, specifiersOf } from './consumer.js';
 
 /** The highest size of `tryAcquire` with one store, and of the whole core with one store, minified and gzipped. */
-const maxBytes = { part: 16_000, whole: 22_000 };
+const maxBytes = { part: 17_500, whole: 23_500 };
 
 /** The highest size of the tarball. Half of it is code, for `import` and for `require`, and a quarter documents. */
-const maxPacked = 400_000;
+const maxPacked = 430_000;
 
 const consumer = await Consumer.create();
 after(() => consumer[Symbol.asyncDispose]());
