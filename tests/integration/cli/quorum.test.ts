@@ -55,7 +55,9 @@ describe('a list of stores', () => {
     for (const wait of ['0', '300ms']) {
       const outcome = await dlock(['-q', '--wait', wait, 'job', '--', 'echo'], { store: majority });
       assert.deepEqual([outcome.exitCode, outcome.stdout], [69, '']);
-      assertLine(outcome, /lock "job": .*there is no majority .*ECONNREFUSED/);
+      // On a busy machine, a wait can end before the members have failed.
+      const reason = `there is no majority .*ECONNREFUSED${wait === '0' ? '' : '|no answer within'}`;
+      assertLine(outcome, new RegExp(`lock "job": .*(${reason})`));
     }
   });
 

@@ -3,8 +3,8 @@ import { lineEnd, type Matcher, type Protocol } from './protocol.js';
 
 /**
  * Recognizes a script by its keys, since a client may send its digest instead of its text. An acquire has the lock and
- * the fence, and for waiting or shared requests also both parts of the queue and the holders. An extension has the lock
- * and the holders. A release has all but the fence.
+ * the fence, and for waiting or shared requests also both parts of the queue and the holders. An extension has
+ * three keys. A release has all but the fence.
  */
 const script =
   (isMeant: (count: number, lock: string, second: string) => boolean): Matcher =>
@@ -17,7 +17,7 @@ export const subscribe: Matcher = ([name = '']) => /^s?subscribe$/i.test(name);
 
 export const resp: Protocol = {
   acquire: script((count, lock, second) => count === 5 || (count === 2 && isFence(second, lock))),
-  extend: script((count, lock, second) => count === 2 && !isFence(second, lock)),
+  extend: script((count) => count === 3),
   release: script((count) => count === 4),
 
   commandEnd(bytes, start) {

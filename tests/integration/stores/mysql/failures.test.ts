@@ -205,7 +205,7 @@ test('mysql: the store repeats a statement after a deadlock', async () => {
     await stranger.query('DELETE FROM dlock_locks');
     await stranger.beginTransaction();
     await stranger.query(
-      `INSERT INTO dlock_locks VALUES (UNHEX(SHA2('deadly', 256)), REPEAT('x', 32), 0, 0)`,
+      `INSERT INTO dlock_locks (id, holder, ends, fence) VALUES (UNHEX(SHA2('deadly', 256)), REPEAT('x', 32), 0, 0)`,
     );
     const waiting = Array.from({ length: 8 }, (_, index) =>
       seeing.acquire('deadly', `number ${index}`, 60_000),
@@ -383,7 +383,7 @@ test('mysql: invalid table names and options are refused', () => {
   }
   assert.throws(() => new MysqlStore(pool, { table: 1 as never }), TypeError);
   assert.throws(() => new MysqlStore(pool, { prefix: 'a' } as never), {
-    message: /Unknown option "prefix" of MysqlStore: it takes ttl, timeout, table/,
+    message: /Unknown option "prefix" of MysqlStore: it takes ttl, timeout, owner, table/,
   });
 });
 
