@@ -71,8 +71,11 @@ async function runWithStore(
     hasSucceeded = true;
   };
 
-  reporter.ownersOf = async (name) =>
-    store && (await import('./inspect/inspector.js')).ownersOf(store, settings.prefix, name);
+  reporter.ownersOf = async (name) => {
+    // A deployment may have removed the file since dlock started.
+    const inspection = await import('./inspect/inspector.js').catch(() => undefined);
+    return store && inspection?.ownersOf(store, settings.prefix, name);
+  };
   const retry = new StoreRetry(settings.wait, interruption, (error) => reporter.storeAway(error));
   const attempt = async (signal: AbortSignal) => {
     store ??= await unlessAborted(signal, named.open());

@@ -21,7 +21,7 @@ export class Reporter {
   #trouble: string | undefined;
   /** The lock that was refused last. */
   #refused: string;
-  /** Set once the store is open. Resolves to the owners of a lock, if the store knows them. */
+  /** Set by the run. Resolves to the owners of a lock, if the store knows them. */
   ownersOf: (name: string) => Promise<string | undefined> = async () => undefined;
 
   constructor(settings: Settings, messages: Messages) {
