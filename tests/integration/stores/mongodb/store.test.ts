@@ -150,6 +150,15 @@ async function testMongodb(): Promise<void> {
       assert.deepEqual(heard, [{ _id: 'leader', calls: [{}] }]);
     });
 
+    test('a fence that is ahead of the clock grows by one', async () => {
+      const fence = (Date.now() + 3_600_000) * 1_000;
+      await locks.insertOne({ _id: 'set back', fence, ends: new Date(0) } as never);
+      assert.deepEqual(await store.acquire('set back', thief, 1_000), {
+        granted: true,
+        fence: fence + 1,
+      });
+    });
+
     test('a crowd joins the queue with two requests each, and tries of one process share theirs', async () => {
       await using own = connect({ monitorCommands: true });
       await store.acquire('crowd', thief, 600_000);

@@ -126,6 +126,26 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
     assert.equal(await written(job), 0);
   });
 
+  test('a token that has expired by the clock of the server cannot record the run', async () => {
+    await store.acquire('expired', 'holder', 1);
+    await delay(20);
+    await transaction(async ({ query }) => {
+      assert.equal(await store.record?.(query, 'expired', 'holder', 'done', 60_000), false);
+    });
+  });
+
+  test('the first statement of a record locks the row, so that no other process comes between', async () => {
+    await store.acquire('row lock', 'holder', 60_000);
+    await transaction(async ({ query }) => {
+      const checked: Query = async (...statement) => {
+        const answer = await query(...statement);
+        await assert.rejects(ask('SELECT fence FROM dlock_locks FOR UPDATE NOWAIT'), /lock/i);
+        return answer;
+      };
+      assert.equal(await store.record?.(checked, 'row lock', 'holder', 'done', 60_000), true);
+    });
+  });
+
   test('a process that has lost its lease without knowing it cannot record the run', async () => {
     const job = 'overtaken';
     const overtaken = once(store, job, period, (_lease, run) =>
