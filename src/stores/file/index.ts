@@ -89,7 +89,7 @@ export class FileStore implements LockStore {
     name: string,
     token: string,
     ttl: number,
-    _limit?: number,
+    _limit = 1,
     owner?: LeaseOwner,
   ): Promise<boolean> {
     return this.#locks.extend(name, token, ttl, owner);

@@ -114,7 +114,7 @@ export class MemcacheStore implements LockStore {
     name: string,
     token: string,
     ttl: number,
-    _limit?: number,
+    _limit = 1,
     owner?: LeaseOwner,
   ): Promise<boolean> {
     checkMarkedRequest('extend', token, ttl);

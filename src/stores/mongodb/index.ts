@@ -97,7 +97,7 @@ export class MongoStore implements LockStore {
     name: string,
     token: string,
     ttl: number,
-    _limit?: number,
+    _limit = 1,
     owner?: LeaseOwner,
   ): Promise<boolean> {
     checkRequest('extend', token, ttl);

@@ -122,7 +122,7 @@ export class MysqlStore implements LockStore {
     name: string,
     token: string,
     ttl: number,
-    _limit?: number,
+    _limit = 1,
     owner?: LeaseOwner,
   ): Promise<boolean> {
     const request = requestFor('extend', name, token, ttl);

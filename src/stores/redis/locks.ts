@@ -121,7 +121,7 @@ export abstract class RedisLocks implements LockStore {
     token: string,
     ttl: number,
     limit?: number,
-    owner?: LeaseOwner,
+    owner: LeaseOwner | undefined = undefined,
   ): Promise<boolean> {
     checkMarkedRequest('extend', token, ttl);
     const key = this.#prefix + name;
