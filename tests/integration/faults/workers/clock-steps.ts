@@ -7,10 +7,15 @@ const [url = '', name = '', ttl = '', event = ''] = process.argv.slice(2);
 const clocks = { wall: Date.now, monotonic: performance.now.bind(performance) };
 const hour = 3_600_000;
 let ahead = 0;
-let stopped: number | undefined;
+let stoppedAt = Infinity;
+// The clock goes on again, as after a suspend: the other client shares it, and a quorum pauses after a split vote.
+const standstill = Number(ttl) + 2000;
 // The library uses the clocks that it finds when it is loaded.
 Date.now = () => clocks.wall() + ahead;
-performance.now = () => stopped ?? clocks.monotonic();
+performance.now = () => {
+  const now = clocks.monotonic();
+  return Math.max(Math.min(now, stoppedAt), now - standstill);
+};
 const events: Record<string, () => void> = {
   forth: () => {
     ahead = hour;
@@ -19,7 +24,7 @@ const events: Record<string, () => void> = {
     ahead = -hour;
   },
   stopped: () => {
-    stopped = clocks.monotonic();
+    stoppedAt = clocks.monotonic();
   },
 };
 
