@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { hostname } from 'node:os';
 import { after, before, describe, test } from 'node:test';
 import { acquire, adopt, type Lease, once, tryAcquire } from 'dlock-js';
+import { schedule } from 'dlock-js/schedule';
 import { eventually } from '../../../src/testing/fixture.js';
 import { cli, dlock, fresh, lines, running, statusOf } from '../../support/command.js';
 import { everyStore, open } from '../../support/every-store.js';
@@ -81,6 +82,35 @@ describe('on call', { concurrency: 3 }, () => {
           if (hasFences) assert.ok(Number(events[2]?.[1]) > Number(events[0]?.[1]));
         });
       }
+
+      test('--break frees a schedule whose body ignores its signal, and another server does the run', async () => {
+        // Due in the minute that has begun, and then in a year.
+        const [, month, day, hour, minute] = new Date().toISOString().split(/\D/).map(Number);
+        const pattern = `${minute} ${hour} ${day} ${month} *`;
+        const options = { catchUp: '1h', ttl: '12s', onError() {} } as const;
+        const events: string[] = [];
+        const testEnd = new AbortController();
+        async function hang({ signal }: Lease) {
+          events.push('hung');
+          signal.addEventListener('abort', () => events.push('aborted'));
+          await new Promise((resolve) => testEnd.signal.addEventListener('abort', resolve));
+        }
+        await using other = await open(server.url, { owner: 'worker-1' });
+        await using _hung = schedule(store, 'yearly', pattern, hang, options);
+        using _ = { [Symbol.dispose]: () => testEnd.abort() };
+        await eventually('the body hangs', () => events.length > 0, 120_000);
+        await using _standby = schedule(
+          other,
+          'yearly',
+          pattern,
+          () => events.push('ran'),
+          options,
+        );
+
+        assert.equal((await dlock(['--break', 'yearly'], how())).exitCode, 0);
+        await eventually('the other server runs', () => events.includes('ran'), 120_000);
+        assert.deepEqual(events, ['hung', 'aborted', 'ran']);
+      });
 
       test('the list names the holder; a broken lock stays taken until --force frees it', async () => {
         const name = kind === 'Memcached' ? 'customer:42' : 'customer 42';

@@ -111,6 +111,20 @@ describe('--status', { concurrency: 3 }, () => {
     assert.equal((await statusOf(['caf\u00e9'], reader)).periods[0].state, 'done');
   });
 
+  test('MySQL: works for a read-only user', async () => {
+    await using database = await openDatabase();
+    const url = new URL(database.url);
+    Object.assign(url, { username: `reader_${process.pid}`, password: 'secret' });
+    await database.pool.query(`CREATE USER ${url.username} IDENTIFIED BY 'secret'`);
+    await database.pool.query(`GRANT SELECT ON dlock_locks TO ${url.username}`);
+    const store = new MysqlStore(database.pool);
+    await store.acquire('job', 'a'.repeat(32), 300_000);
+    await store.extend('job', 'a'.repeat(32), 300_000, 1, { label: 'web-3', since: 1 });
+    assert.equal(await ownerIn(url.href), 'web-3');
+    assert.equal((await dlock(['--break', 'job'], { store: url.href })).exitCode, 69);
+    await database.pool.query(`DROP USER ${url.username}`);
+  });
+
   test('MySQL: a table of a released version works, and the printed migration adds the owners', async () => {
     await using database = await openDatabase();
     await database.pool.query('ALTER TABLE dlock_locks DROP name, DROP owner');

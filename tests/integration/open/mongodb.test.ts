@@ -1,9 +1,10 @@
 /** An opened store on MongoDB. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { locked, once } from 'dlock-js';
+import { acquire, locked, once } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { MongoClient } from 'mongodb';
+import { statusOf } from '../../support/command.js';
 import { passOn, startProxy } from '../../support/proxy/proxy.js';
 import { withoutMongodb as skip, startMongodb } from '../../support/servers/mongodb.js';
 import { type Runnable, startProcess } from '../../support/servers/processes.js';
@@ -72,7 +73,9 @@ const withLogin: Runnable = {
     /not authorized|requires authentication/.test(await attempt(`mongodb://127.0.0.1:${port}`)),
 };
 
-test('a user needs no permission to create indexes', { skip }, async () => {
+test('a user needs no permission to create indexes, and --status only needs find', {
+  skip,
+}, async () => {
   await using server = await startProcess(withLogin, []);
   const as = (user: string) => `mongodb://${user}:dummy@127.0.0.1:${server.port}/dlock`;
   await using first = new MongoClient(`mongodb://127.0.0.1:${server.port}`);
@@ -83,4 +86,12 @@ test('a user needs no permission to create indexes', { skip }, async () => {
   await owner.db().command({ createRole: 'locks', privileges, roles: [] });
   await owner.db().command({ createUser: 'job', pwd: 'dummy', roles: ['locks'] });
   assert.match(await attempt(as('job')), ran);
+
+  const reading = [{ resource, actions: ['find'] }];
+  await owner.db().command({ createRole: 'status', privileges: reading, roles: [] });
+  await owner.db().command({ createUser: 'reader', pwd: 'dummy', roles: ['status'] });
+  await using store = await openStore(as('job'));
+  await using _lease = await acquire(store, 'import');
+  const { locks } = await statusOf([], { store: as('reader') });
+  assert.deepEqual([locks[0].name, locks[0].holders.length], ['import', 1]);
 });
