@@ -48,6 +48,8 @@ stop() {
   for pid in $killed; do
     while state=$(ps -o stat= -p "$pid") && [ "\${state#Z}" = "$state" ]; do sleep 0.02; done
   done
+  # A killed server leaves its segment of shared memory behind.
+  ipcrm -m $(sed -n '7s/.* //p' "$data/postmaster.pid") 2> /dev/null || true
   rm -f "$data/postmaster.pid"
   server=
 }
@@ -60,6 +62,8 @@ trap end EXIT
 trap "trap '' HUP INT TERM; exit" HUP INT TERM
 data=$(mktemp -d -t dlock-postgres.XXXXXX)
 cp -R "$initial"/* "$data"
+# By default, these files are in /dev/shm, and stay there if the server is killed.
+echo 'dynamic_shared_memory_type = mmap' >> "$data/postgresql.conf"
 while read -r order; do
   case $order in
     start)
