@@ -20,7 +20,7 @@ for (const name of chosen) {
 
 const began = performance.now();
 const load = (loadavg()[1] ?? 0).toFixed(1);
-const addresses = await startServers();
+const { addresses, stop } = await startServers();
 const results = new Map<string, readonly Table[]>();
 for (const [name, measure] of Object.entries(measures)) {
   if (chosen.length > 0 && !chosen.includes(name)) continue;
@@ -40,4 +40,6 @@ if (isWhole && !process.env.DLOCK_BENCH_CONTESTANTS) {
   const file = new URL('../../RESULTS.md', import.meta.url);
   writeFileSync(file, report(results, [...new Set([...contestants, ...underLoad])], minutes, load));
 }
+// The directory of a server can only be removed once it has stopped writing.
+await stop();
 process.exit();

@@ -20,9 +20,9 @@ async function start(kind: ServerKind): Promise<OwnServer> {
 }
 
 /** All of them, with the tables of the locks. */
-export async function startServers(): Promise<Addresses> {
+export async function startServers(): Promise<{ addresses: Addresses; stop(): Promise<unknown> }> {
   if (withoutMongodb) throw new Error(`The bench needs MongoDB: ${withoutMongodb}`);
-  const [redis, memcached, postgres, mysql, etcd, mongodb, dynamodb] = await Promise.all([
+  const servers = await Promise.all([
     startRedis(),
     startMemcached(),
     startPostgres(),
@@ -31,6 +31,7 @@ export async function startServers(): Promise<Addresses> {
     startMongodb(),
     startDynamodb(),
   ]);
+  const [redis, memcached, postgres, mysql, etcd, mongodb, dynamodb] = servers;
   const { schema: postgresSchema } = await import('dlock-js/postgres');
   const pool = await openPg(postgres.port);
   await pool.query(postgresSchema());
@@ -50,7 +51,7 @@ export async function startServers(): Promise<Addresses> {
     'CREATE TABLE bare_locks (name varchar(100) PRIMARY KEY, token varchar(36), ends datetime(3))',
   );
   await database.end();
-  return {
+  const addresses = {
     redis: redis.port,
     memcached: memcached.port,
     postgres: postgres.port,
@@ -60,6 +61,7 @@ export async function startServers(): Promise<Addresses> {
     dynamodb: dynamodb.port,
     directory: temporaryDirectory(),
   };
+  return { addresses, stop: () => Promise.all(servers.map((each) => each[Symbol.asyncDispose]())) };
 }
 
 const programs: Partial<Record<Contestant['server'], string>> = {
