@@ -5,12 +5,15 @@ import { RedisStore } from 'dlock-js/redis';
 import { schedule } from 'dlock-js/schedule';
 import { createClient } from 'redis';
 import { contestants } from '../contestants/index.js';
-import { number } from '../table.js';
+import { spread } from '../statistics.js';
+import { withSpread } from '../table.js';
 import type { Measure } from './measure.js';
 import { proxied } from './waiters.js';
 
-/** Long enough for each schedule to check the time twice. */
-const seconds = 60;
+/** Each schedule checks the time once in a slice. */
+const seconds = 30;
+/** In one or two of them, Node.js shrinks the heap of the whole bench, since the process is idle. */
+const slices = 5;
 
 export const schedules: Measure = {
   title: 'A thousand schedules in one process',
@@ -32,13 +35,18 @@ export const schedules: Measure = {
     await sleep(store.timeout); // each has checked the store by then
     await settled(store);
 
-    const [commands, cpu] = [proxy.commands, process.cpuUsage()];
-    await sleep(seconds * 1_000);
-    const { user, system } = process.cpuUsage(cpu);
-    const cells = [number((user + system) / seconds / 10_000), String(proxy.commands - commands)];
+    const { commands } = proxy;
+    const shares: number[] = [];
+    while (shares.length < slices) {
+      const cpu = process.cpuUsage();
+      await sleep(seconds * 1_000);
+      const { user, system } = process.cpuUsage(cpu);
+      shares.push((user + system) / seconds / 10_000);
+    }
+    const cells = [withSpread(spread(shares)), String(proxy.commands - commands)];
     await Promise.all(jobs.map((job) => job.stop()));
     await client.close();
-    const text = `Hourly schedules, during ${seconds} s between two runs.`;
+    const text = `Hourly schedules between two runs. The median of ${slices} slices of ${seconds} s, in brackets the middle half.`;
     return [
       {
         title: '1,000 schedules',
