@@ -669,6 +669,58 @@ export const regressions: readonly { readonly title: string; readonly script: An
       ],
     },
   },
+  {
+    // Other releases kept failing, so the core sent none for this token, and did not know of the request in flight.
+    title: 'a member of a quorum grants the lock long after the attempt has failed',
+    script: {
+      seed: -1_866_481,
+      members: 3,
+      server: { ...server, timeout: 100 },
+      processes: [
+        {
+          ...steady,
+          ordered: false,
+          maxAttemptsInFlight: 2,
+          sharesRefusals: true,
+          fates: [
+            { kind: 'sent again', there: 0, again: 0, back: 0 },
+            atOnce,
+            atOnce,
+            atOnce,
+            { ...atOnce, back: 2 },
+            { kind: 'reply lost', there: 38, fails: 38 },
+          ],
+        },
+        steady,
+        {
+          ...steady,
+          ordered: false,
+          fates: [
+            { kind: 'sent again', there: 0, again: 0, back: 0 },
+            { ...atOnce, back: 2 },
+            { kind: 'late', fails: 0, share: 0 },
+            atOnce,
+            { kind: 'request lost', fails: 0 },
+            atOnce,
+            { kind: 'broken off', there: 0, back: 0, writes: 0 },
+            { ...atOnce, back: 2 },
+            { ...atOnce, there: 189 },
+            { kind: 'delivered', there: 158, back: 2 },
+          ],
+        },
+      ],
+      steps: [
+        { after: 0, process: 0, action: { ...take, abortAfter: 0 } },
+        { after: 0, process: 0, action: { do: 'cut', share: 0, member: 0 } },
+        { after: 0, process: 0, action: take },
+        { after: 0, process: 2, action: take },
+        { after: 0, process: 2, action: take },
+        { after: 0, process: 0, action: { do: 'restart', member: 2, ms: 0, memory: 'empty' } },
+        { after: 2, process: 0, action: { do: 'restart', member: 1, ms: 0, memory: 'empty' } },
+        { after: 0, process: 0, action: { do: 'cut', share: 0, member: 0 } },
+      ],
+    },
+  },
 ];
 
 function once(ms: number, ttl: number) {

@@ -5,6 +5,7 @@
  */
 import { clock, idlePause } from '../../base/clock.js';
 import type { WithDurations } from '../../base/duration.js';
+import { doneToken } from '../../base/names.js';
 import { shown } from '../../base/shown.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
@@ -95,7 +96,14 @@ export class QuorumStore implements LockStore {
   async #acquire(name: string, token: string, ttl: number, isShared: boolean): Promise<Attempt> {
     checkRequest('acquire', token, ttl);
     const request = { name, token, ttl, isShared };
-    return acquireMajority(this.#members, this.#majority, request, this.#limit);
+    try {
+      return await acquireMajority(this.#members, this.#majority, request, this.#limit);
+    } catch (error) {
+      // All processes mark a finished period with the same token, so a release could remove another's mark.
+      if (token !== doneToken)
+        for (const member of this.#members) void member.abandon(request, this.timeout);
+      throw error;
+    }
   }
 
   /**

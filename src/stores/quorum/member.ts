@@ -28,7 +28,23 @@ export class Member {
   async acquire(request: VoteRequest, limit: number): Promise<Attempt> {
     const vote = this.#votes.findOrAdd(request);
     if (vote.givenBack) throw new Error('it has yet to give back what it granted before');
+    vote.isAbandoned = false;
     return this.#within(limit, this.#acquire(vote, request.ttl));
+  }
+
+  /**
+   * For an acquire of the quorum that has failed. The core expects it to take effect within `timeout` or never, and in
+   * an outage may send no release at all. So if this member's request ends later, the member releases the lock itself,
+   * unless the caller has asked again.
+   */
+  async abandon({ name, token }: VoteRequest, timeout: number): Promise<void> {
+    const vote = this.#votes.find(name, token);
+    if (!vote) return;
+    vote.isAbandoned = true;
+    const expectedEnd = clock.monotonic() + timeout;
+    await vote.acquires.over();
+    const isLeftOver = vote.isAbandoned && vote === this.#votes.find(name, token);
+    if (isLeftOver && vote.acquires.end > expectedEnd) vote.givenBack ??= this.#giveBack(vote);
   }
 
   /**

@@ -22,6 +22,8 @@ export interface Vote {
   /** The longest ttl that was requested. */
   ttl: number;
   lastExtension: { readonly ttl: number; readonly start: number } | undefined;
+  /** Whether the quorum's latest acquire with this token has failed. */
+  isAbandoned: boolean;
   /**
    * Set by the first release. Resolves once the member certainly holds nothing for the token, even if an acquire was
    * still in flight.
@@ -63,6 +65,7 @@ export class Votes {
       extensions: new PendingExtensions(),
       ttl,
       lastExtension: undefined,
+      isAbandoned: false,
       givenBack: undefined,
     };
     this.#votes.set(keyOf(name, token), vote);

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { adopt, tryAcquire } from '../../../../src/api/acquire.js';
 import { pause } from '../../../../src/base/clock.js';
+import { doneToken } from '../../../../src/base/names.js';
 import type { LockStore } from '../../../../src/store.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 import { altered, assertFree, assertTaken, thief } from '../../../../src/testing/fixture.js';
@@ -370,5 +371,41 @@ describe('quorum: a vote that is taken again too late is released', () => {
     await settled();
     const life = (await lifeAt(stores[0])) ?? 0;
     assert.ok(life > 20_000, `${life} ms are left`);
+  });
+});
+
+describe('quorum: a vote that is granted long after its acquire has failed', () => {
+  /** Fails an acquire, and lets its request reach the first member after the timeout. Resolves to that member. */
+  async function afterLateGrant(asker: string, meanwhile?: (store: QuorumStore) => Promise<void>) {
+    const [first, second, third] = memories(3);
+    const { member, open } = gated(first);
+    let isDown = true;
+    const failing = (memory: LockStore) =>
+      altered(memory, {
+        acquire: (...request) => (isDown ? Promise.reject(cut) : memory.acquire(...request)),
+      });
+    const store = new QuorumStore([member, failing(second), failing(third)]);
+    await assert.rejects(store.acquire('import', asker, ttl), /no majority/);
+    isDown = false;
+    await meanwhile?.(store);
+    await clock.advance(store.timeout + 1);
+    open();
+    await settled();
+    return first;
+  }
+
+  test('is released, although the caller has sent no release', async () => {
+    await assertFree(await afterLateGrant(token), 'import');
+  });
+
+  test('stays if the caller has asked again, and got the lock', async () => {
+    const first = await afterLateGrant(token, async (store) => {
+      assert.equal((await store.acquire('import', token, ttl)).granted, true);
+    });
+    await assertTaken(first, 'import');
+  });
+
+  test('stays if it marks a finished period', async () => {
+    await assertTaken(await afterLateGrant(doneToken), 'import');
   });
 });
