@@ -23,6 +23,8 @@ export default {
   ignoredHighlightLanguages: ['crontab'],
   highlightLanguages: ['typescript', 'javascript', 'bash', 'json', 'ini', 'sql', 'yaml', 'hcl'],
   disableSources: true,
+  // That page omits types whose base is not exported, and their links to it would be dead.
+  includeHierarchySummary: false,
   treatWarningsAsErrors: true,
   validation: { notDocumented: true },
   // Leaves out properties, since a comment on an inline type also describes its properties.
