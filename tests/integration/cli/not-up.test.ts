@@ -126,9 +126,10 @@ describe('the wait ends', { concurrency: 3 }, () => {
     const outcome = await dlock(['--wait', '2s', ...ran], { store: nobody });
     assert.ok(performance.now() - start >= 2_000);
     assert.equal(outcome.exitCode, 69);
+    // On a busy machine, loading the client can use up the wait. dlock then does not say that it waits.
     assert.match(
       String(outcome.stderr),
-      /^dlock: .*waiting for the store.*\ndlock: lock "job": the store cannot be used: .*ECONNREFUSED.*\n$/,
+      /^(dlock: .*waiting for the store.*\n)?dlock: lock "job": the store cannot be used: .*ECONNREFUSED.*\n$/,
     );
   });
 
