@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { closeSync, constants as files, openSync, writeSync } from 'node:fs';
 import { mkdir, readdir } from 'node:fs/promises';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { constants } from 'node:os';
 import { describe, test } from 'node:test';
 import { type ExecaError, execa } from 'execa';
@@ -20,6 +20,7 @@ import {
   needsLinux,
   running,
 } from '../../support/command.js';
+import { listenOnFreePort } from '../../support/servers/ports.js';
 
 const fatal: NodeJS.Signals[] = [
   'SIGINT',
@@ -57,10 +58,9 @@ describe('dlock ends by a signal', { concurrency: 3, skip: needsLinux }, () => {
   });
 
   test('while dlock connects to the store', async (t) => {
-    const mute = createServer().listen(0, '127.0.0.1');
+    const mute = createServer();
+    const port = await listenOnFreePort(mute);
     t.after(() => mute.close());
-    await once(mute, 'listening');
-    const { port } = mute.address() as AddressInfo;
     for (const signal of ['SIGINT', 'SIGQUIT'] as const) {
       const greeted = once(mute, 'connection');
       const started = dlock(['job', '--', 'true'], { store: `redis://127.0.0.1:${port}` });

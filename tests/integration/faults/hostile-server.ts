@@ -1,8 +1,9 @@
 /** A server that grants every lock, and gives wrong answers when a test tells it to. */
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { createServer, type Socket } from 'node:net';
 import type { Protocol, Words } from '../../support/proxy/protocol.js';
 import { resp } from '../../support/proxy/resp.js';
+import { listenOnFreePort } from '../../support/servers/ports.js';
 
 /** The bytes that are sent instead of the right answer. */
 export interface Hostility {
@@ -39,10 +40,8 @@ export async function startHostileServer(protocol: Protocol): Promise<HostileSer
       }
     });
   });
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
   return {
-    port: (server.address() as AddressInfo).port,
+    port: await listenOnFreePort(server),
     answer(how) {
       hostile = how;
     },

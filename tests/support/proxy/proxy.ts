@@ -3,7 +3,8 @@
  * forwarding.
  */
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect, createServer, type Socket } from 'node:net';
+import { listenOnFreePort } from '../servers/ports.js';
 
 export interface TcpProxy extends AsyncDisposable {
   /** The port for clients. */
@@ -28,11 +29,11 @@ export interface Link {
 }
 
 /**
- * @param target the port of the server.
+ * @param target the port of the server, or a function that tells it for each new connection.
  * @param carry forwards the bytes between the two sides.
  */
 export async function startProxy(
-  target: number,
+  target: number | (() => number),
   carry: (link: Link) => void = passOn,
 ): Promise<TcpProxy> {
   const links = new Set<Link>();
@@ -43,7 +44,8 @@ export async function startProxy(
       client.destroy();
       return;
     }
-    const sockets = [client, connect(target, '127.0.0.1')] as const;
+    const port = typeof target === 'number' ? target : target();
+    const sockets = [client, connect(port, '127.0.0.1')] as const;
     const cut = () => {
       for (const socket of sockets) socket.destroy();
     };
@@ -55,14 +57,12 @@ export async function startProxy(
     }
     carry(link);
   });
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
 
   const cutAll = () => {
     for (const link of links) link.cut();
   };
   return {
-    port: (server.address() as AddressInfo).port,
+    port: await listenOnFreePort(server),
     cut: cutAll,
     cutOne() {
       [...links][Math.floor(Math.random() * links.size)]?.cut();

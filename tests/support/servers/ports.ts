@@ -1,7 +1,8 @@
 /** Finds a free port for a server, and waits until the server answers there. */
 import { randomInt } from 'node:crypto';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
+import { connect, createServer, type Server } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** How long a server may need to start, in milliseconds. The image of MySQL first creates its data. */
@@ -19,12 +20,36 @@ const taken = /already (in use|allocated)/i;
 export async function onFreePort<T>(start: (port: number) => Promise<T>): Promise<T> {
   for (let tries = 1; ; tries++) {
     const port = randomInt(20_000, 32_000);
-    if (!(await isFree(port))) continue;
+    if (!(await reserve(port)) || !(await isFree(port))) continue;
     try {
       return await start(port);
     } catch (error) {
       if (tries === 10 || !taken.test((error as Error).message)) throw error;
     }
+  }
+}
+
+/** Lets a server of this process listen, and resolves to its port. */
+export function listenOnFreePort(server: Server): Promise<number> {
+  return onFreePort(async (port) => {
+    await once(server.listen(port, '127.0.0.1'), 'listening');
+    return port;
+  });
+}
+
+/**
+ * Keeps other tests off the port until this process ends: its server may restart, and the clients of a stopped server
+ * may go on connecting. The reservation is the UDP port of the same number.
+ */
+async function reserve(port: number): Promise<boolean> {
+  const socket = createSocket('udp4').unref();
+  try {
+    await once(socket.bind(port, '127.0.0.1'), 'listening');
+    return true;
+  } catch (error) {
+    socket.close();
+    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') return false;
+    throw error;
   }
 }
 

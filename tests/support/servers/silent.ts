@@ -1,6 +1,7 @@
 /** A server that accepts every connection, and never answers a request. */
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { createServer, type Socket } from 'node:net';
+import { listenOnFreePort } from './ports.js';
 
 export interface SilentServer extends AsyncDisposable {
   readonly port: number;
@@ -21,11 +22,9 @@ export async function startSilentServer(greeting = '', path?: string): Promise<S
     socket.resume();
     socket.write(greeting, 'latin1');
   });
-  if (path === undefined) server.listen(0, '127.0.0.1');
-  else server.listen(path);
-  await once(server, 'listening');
+  if (path !== undefined) await once(server.listen(path), 'listening');
   return {
-    port: path === undefined ? (server.address() as AddressInfo).port : 0,
+    port: path === undefined ? await listenOnFreePort(server) : 0,
     get clients() {
       return sockets.size;
     },

@@ -128,7 +128,7 @@ describe('quorum: members that restart empty, one after the other', () => {
         await mortal.kill();
         await lease.extend();
         await mortal.restart();
-        await eventually('the member holds the lock again', () =>
+        await eventually(`${mortal.store.constructor.name} holds the lock again`, () =>
           lease.extend().then(() => holds(mortal)),
         );
         assert.equal(lease.held, true);

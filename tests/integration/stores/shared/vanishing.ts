@@ -1,10 +1,8 @@
 /** Simulates a failover of a server, and its effect on the connections of a client. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
 import { type LockStore, StoreError, settled, tryAcquire } from 'dlock-js';
 import { eventually, isFree } from '../../../../src/testing/fixture.js';
-import { passOn } from '../../../support/proxy/proxy.js';
+import { startProxy } from '../../../support/proxy/proxy.js';
 
 /**
  * Lets a server vanish without closing its connections, which then get no answers. Asserts that the lock can soon be
@@ -44,28 +42,11 @@ export interface Endpoint extends AsyncDisposable {
 /** @param first the port of the first server. */
 export async function startEndpoint(first: number): Promise<Endpoint> {
   let target = first;
-  const cuts = new Set<() => void>();
-  const endpoint = createServer((client) => {
-    const server = connect(target, '127.0.0.1');
-    const cut = () => {
-      for (const socket of [client, server]) socket.destroy();
-      cuts.delete(cut);
-    };
-    for (const socket of [client, server]) socket.setNoDelay(true).on('error', () => {});
-    cuts.add(cut);
-    passOn({ client, server, cut });
-  });
-  endpoint.listen(0, '127.0.0.1');
-  await once(endpoint, 'listening');
+  const proxy = await startProxy(() => target);
   return {
-    port: (endpoint.address() as AddressInfo).port,
+    ...proxy,
     failOver(to) {
       target = to;
-    },
-    async [Symbol.asyncDispose]() {
-      endpoint.close();
-      for (const cut of cuts) cut();
-      await once(endpoint, 'close');
     },
   };
 }
