@@ -10,8 +10,9 @@ import { MemcacheStore } from 'dlock-js/memcache';
 import { QuorumStore } from 'dlock-js/quorum';
 import { RedisStore } from 'dlock-js/redis';
 import { MemcacheClient } from 'memcache-client';
+import { findLock } from '../../../../src/stores/file/snapshot.js';
+import { States } from '../../../../src/stores/file/state-directory.js';
 import { eventually } from '../../../../src/testing/fixture.js';
-import { listAll } from '../../../support/listing.js';
 import { temporaryDirectory } from '../../../support/servers/directories.js';
 import { startMemcached, startRedis } from '../../../support/servers.js';
 import { assertUnavailable, connect, cycle, startServers } from './servers.js';
@@ -176,7 +177,7 @@ describe('quorum: members that restart empty, one after the other', () => {
         },
         async restart() {},
         async holds(token) {
-          return (await listAll(directory)).join().includes(token);
+          return (await findLock(new States(directory), 'rolling')).lock.holders.has(token);
         },
       },
     ]);
