@@ -4,11 +4,13 @@ import { hostname } from 'node:os';
 import { after, before, describe, test } from 'node:test';
 import { acquire, adopt, type Lease, once, tryAcquire } from 'dlock-js';
 import { schedule } from 'dlock-js/schedule';
-import { eventually } from '../../../src/testing/fixture.js';
+import { eventually, isFree } from '../../../src/testing/fixture.js';
 import { cli, dlock, fresh, lines, running, statusOf } from '../../support/command.js';
 import { everyStore, open } from '../../support/every-store.js';
 import { buildReleasedCommand, whyNotReleased } from '../../support/released.js';
 
+/** The commands of these tests keep the machine busy. */
+const timeout = '1m';
 let released: Promise<string | undefined> | undefined;
 
 describe('on call', { concurrency: 3 }, () => {
@@ -20,7 +22,9 @@ describe('on call', { concurrency: 3 }, () => {
       const hasQueue = kind !== 'a quorum';
       before(async () => {
         server = await start();
-        store = await open(server.url, { owner: 'web-3 \u00e9\u001b', ttl: '5m' });
+        store = await open(server.url, { owner: 'web-3 \u00e9\u001b', ttl: '5m', timeout });
+        // The first request creates the table or index, which can outlast the timeout of the command.
+        await isFree(store, 'first');
       });
       after(async () => {
         await store[Symbol.asyncDispose]();
@@ -95,7 +99,7 @@ describe('on call', { concurrency: 3 }, () => {
           signal.addEventListener('abort', () => events.push('aborted'));
           await new Promise((resolve) => testEnd.signal.addEventListener('abort', resolve));
         }
-        await using other = await open(server.url, { owner: 'worker-1' });
+        await using other = await open(server.url, { owner: 'worker-1', timeout });
         await using _hung = schedule(store, 'yearly', pattern, hang, options);
         using _ = { [Symbol.dispose]: () => testEnd.abort() };
         await eventually('the body hangs', () => events.length > 0, 120_000);
@@ -143,7 +147,7 @@ describe('on call', { concurrency: 3 }, () => {
         await first.release();
         const second = await acquire(store, 'report');
         const ownerNow = async () => (await statusOf(['report'], how())).locks[0].holders[0].owner;
-        await using other = await open(server.url, { owner: 'worker-1' });
+        await using other = await open(server.url, { owner: 'worker-1', timeout });
         const ticket = second.handOver();
         assert.equal(await ownerNow(), null);
         await using _adopted = await adopt(other, ticket);
