@@ -89,7 +89,11 @@ async function sendOne(request: Request): Promise<void> {
   }
 }
 
-/** Whether the error is a reply of the server. Those begin with a code (redis.io, "RESP protocol specification"). */
+/**
+ * Whether the error is a reply of the server. Those begin with a code (redis.io, "RESP protocol specification"). GLIDE,
+ * and ioredis after its last redirection, put their own words before it.
+ */
 export function isErrorReply(error: unknown): boolean {
-  return /^[A-Z]{2,} /.test(`${(error as Error | undefined)?.message}`);
+  const reply = /^[A-Z]{2,} |Last error: ReplyError: |was signalled by the server/;
+  return reply.test(`${(error as Error | undefined)?.message}`);
 }

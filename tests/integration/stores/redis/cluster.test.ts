@@ -230,6 +230,17 @@ describe('cluster', () => {
     assert.deepEqual(extended, [true, true, true, true]);
   });
 
+  for (const [name, open] of Object.entries(clients)) {
+    test(`${name}: while a slot moves, a renewal that would record the owner succeeds`, async (t) => {
+      const { store, close } = await open();
+      t.after(close);
+      const key = `owned by ${name}`;
+      assert.ok((await store.acquire(key, thief, 600_000)).granted);
+      await using _move = await moveSlotOf(`dlock:${key}`);
+      assert.equal(await store.extend(key, thief, 600_000, 1, { label: 'web-3', since: 0 }), true);
+    });
+  }
+
   // ioredis itself retries 16 times, and then throws an error of its own.
   const moving = [
     ['node-redis', nodeRedis, 1],
