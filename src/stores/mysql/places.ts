@@ -8,7 +8,13 @@
 import { unexpected } from '../shared/replies.js';
 import { batch } from '../shared/sweep.js';
 import { valuesOf } from './results.js';
-import { type HashedRequest, now, type Statement, type Statements } from './statements.js';
+import {
+  type HashedRequest,
+  now,
+  reservationTtl,
+  type Statement,
+  type Statements,
+} from './statements.js';
 
 const half = 32;
 
@@ -43,10 +49,10 @@ export function viewOf(answer: unknown): QueueView {
   const numbers = String(valuesOf(answer)[0]).split(' ').map(Number);
   const [now = 0, ends = 0, fence = 0, others = 0, ahead = 0, places = 0] = numbers;
   if (numbers.length !== 6 || !numbers.every(Number.isSafeInteger)) throw unexpected(answer);
-  const since = ends > now ? ends : Math.abs(ends);
-  // The release lies in the future: the clock was set back since.
-  const wasSetBack = ends <= now && since > now;
-  const freeFor = wasSetBack ? Infinity : (now - since) / 1_000;
+  const elapsed = (now - Math.abs(ends)) / 1_000;
+  // A release just after `now` happened while this statement ran. A much later one means that the clock was set back.
+  const sinceRelease = elapsed > -reservationTtl ? Math.max(0, elapsed) : Infinity;
+  const freeFor = ends > now ? elapsed : sinceRelease;
   const isAwaited = Math.abs(ends) % 1_000 === 1;
   return { now, freeFor, isAwaited, fence, others, ahead, hasPlace: places > 0 };
 }

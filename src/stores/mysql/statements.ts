@@ -75,8 +75,11 @@ const endIn = (ms: string | number) => `(${now} DIV 1000 + 1 + ${ms}) * 1000`;
 
 /** `ends` is a whole number of milliseconds, plus one microsecond if other tokens may wait. */
 const isAwaited = `(ABS(ends) MOD 1000 = 1)`;
-/** Whether the lock is reserved for the queue. For an INSERT, whose value of `fence` is the present time. */
-const isReserved = `${isAwaited} AND VALUES(fence) - ABS(ends) BETWEEN 0 AND ${reservationTtl * 1000 - 1}`;
+/**
+ * Whether the lock is reserved for the queue. For an INSERT, whose value of `fence` is the time at which it began. The
+ * release may be a little later than that.
+ */
+const isReserved = `${isAwaited} AND ABS(VALUES(fence) - ABS(ends)) < ${reservationTtl * 1000}`;
 const isOpen = `ends <= ${now} AND NOT (${isReserved})`;
 const released = `-(${now} DIV 1000 * 1000 + ${isAwaited})`;
 const isOurs = `holder = UNHEX(?) AND ends > ${now}`;

@@ -70,6 +70,26 @@ test('mysql: a process that waits behind dead ones gets the lock, and removes th
   assert.equal(await waiting('behind'), 0);
 });
 
+test('mysql: a statement that began just before a release does not overtake the queue', async () => {
+  await lineUp('overlap', first);
+  const behind = new MysqlStore(queryAt(1));
+  assert.equal(await isGranted('overlap', second, behind), false);
+  await new MysqlStore(queryAt(20)).release('overlap', thief);
+  assert.equal(await isGranted('overlap', second, behind), false, 'after the release');
+  await assertTaken(new MysqlStore(queryAt(0)), 'overlap');
+  assert.equal(await isGranted('overlap', first), true);
+});
+
+test('mysql: after the clock is set back, a dead process does not keep the lock from the next one', async () => {
+  await lineUp('set back', first);
+  let query = queryAt(1);
+  const next = new MysqlStore((text, values) => query(text, values));
+  assert.equal(await isGranted('set back', second, next), false);
+  await frozen.release('set back', thief);
+  query = queryAt(-60_000);
+  assert.equal(await isGranted('set back', second, next), true);
+});
+
 test('mysql: a process that gives up as the holder releases leaves the lock free', async () => {
   await lineUp('in vain', first);
   await Promise.all([frozen.release('in vain', thief), frozen.release('in vain', first)]);
