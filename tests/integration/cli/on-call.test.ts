@@ -9,7 +9,7 @@ import { cli, dlock, fresh, lines, running, statusOf } from '../../support/comma
 import { everyStore, open } from '../../support/every-store.js';
 import { buildReleasedCommand, whyNotReleased } from '../../support/released.js';
 
-/** The commands of these tests keep the machine busy. */
+/** Longer than the default, since the commands of these tests keep the machine busy. */
 const timeout = '1m';
 let released: Promise<string | undefined> | undefined;
 
