@@ -10,7 +10,7 @@ import { clock } from '../../base/clock.js';
 export interface ServerClient {
   eval(script: string, options: { keys: string[]; arguments: string[] }): Promise<unknown>;
   readonly isOpen?: boolean;
-  /** True once the server has accepted the whole handshake. */
+  /** True once the server has accepted the whole handshake. Absent before node-redis 4.1.1. */
   readonly isReady?: boolean;
 }
 
@@ -35,7 +35,7 @@ export function afterHandshake(
 }
 
 function isConnecting({ isOpen, isReady }: ServerClient): boolean {
-  return isOpen === true && !isReady;
+  return isOpen === true && isReady === false;
 }
 
 /** The replies to the handshake have arrived, but the client needs this turn of the event loop to look at them. */
