@@ -1,0 +1,268 @@
+/**
+ * A pool of connections that does not make a sick server sicker.
+ *
+ * The pools of pg, mysql2 and the other clients do not serve. They open a connection for each request that finds the
+ * others busy, so they grow fastest while the server is stalled. They tie that request to the new connection, and fail
+ * it if the server refuses, although the other connections work. And they close idle connections, which a full server
+ * does not give back. This pool has these rules:
+ *
+ * 1. A request gets only a connection that has answered recently. The pool pings a new connection first, and also one
+ *    that was silent for a long time, or was idle when another one failed.
+ * 2. Waiting requests get up to `usual` connections. Beyond that, only an answered request opens a further one.
+ * 3. If the server refuses a connection, the pool pauses. Requests fail only if it has no other connection.
+ * 4. The pool closes a connection that has failed, or that is idle while `kept` others remain. It cancels a request
+ *    that gets no answer.
+ */
+import { Alarm } from '../../../base/alarm.js';
+import { clock, type TimerKind } from '../../../base/clock.js';
+import { outsideCallers } from '../../../base/context.js';
+import { reasonOf } from '../../../base/errors.js';
+import { within } from '../../../base/time-limit.js';
+import { deadAfter, graceOf, type PooledConnection, type Verdict } from './connection.js';
+import { Member, type State } from './member.js';
+import { Refusals } from './refusals.js';
+import type { PoolSettings } from './settings.js';
+import { Waiters } from './waiters.js';
+
+/** A connection to a server that takes no writes is replaced only at this age, in milliseconds: the next may do no better. */
+const shortestLife = 1_000;
+
+/** For how many milliseconds a refusal also fails the attempts that were waiting in the core's line. */
+const sharedFor = 20;
+
+export class Pool<Connection extends PooledConnection> {
+  readonly #create: () => Connection;
+  readonly #settings: PoolSettings;
+  readonly #timers: TimerKind;
+  readonly #members = new Set<Member<Connection>>();
+  /** The most recently used one is last, so that spare ones stay idle. */
+  #idle: Member<Connection>[] = [];
+  readonly #waiters = new Waiters<Member<Connection>>();
+  readonly #refusals = new Refusals();
+  readonly #growth = outsideCallers(() => new Alarm(() => this.#serve()));
+  #shrinking: Alarm | undefined;
+  /** The times are those of the monotonic clock. */
+  #askedAt = -Infinity;
+  #refusesUntil = -Infinity;
+  #isClosed = false;
+
+  /** @param timers whether a request keeps the process alive. */
+  constructor(create: () => Connection, settings: PoolSettings, timers: TimerKind = 'awaited') {
+    this.#create = create;
+    this.#settings = settings;
+    this.#timers = timers;
+  }
+
+  get isConnected(): boolean {
+    return this.#count('idle', 'busy', 'asked') > 0;
+  }
+
+  /** How many connections it has, or can still get. */
+  get capacity(): number {
+    const isRefused = clock.monotonic() < this.#refusals.nextTry(true);
+    return (isRefused && this.#count('idle', 'busy')) || this.#settings.most;
+  }
+
+  /** See `obstacle` of a store. */
+  get obstacle(): string | undefined {
+    const { last } = this.#refusals;
+    const isBusy = this.#count('busy') > 0;
+    if (last && !isBusy) return `the last connection error was: ${reasonOf(last.cause)}`;
+    return isBusy && this.#waiters.length > 0 ? 'all connections of the pool are busy' : undefined;
+  }
+
+  /** Resolves once the pool has a connection that works. */
+  connect(): Promise<void> {
+    return this.use(async () => {}, this.#settings.connectTimeout);
+  }
+
+  /**
+   * Lends a connection to `work`, which runs in the async context of this call.
+   *
+   * @param timeout how many milliseconds the request may wait for a connection, and then for its answer.
+   * @param signal ends the wait for a connection.
+   */
+  async use<T>(
+    work: (connection: Connection) => Promise<T>,
+    timeout = this.#settings.timeout,
+    signal?: AbortSignal,
+  ): Promise<T> {
+    signal?.throwIfAborted();
+    const member = this.#takeIdle() ?? (await this.#wait(timeout, signal));
+    let isRunning = true;
+    const run = async () => {
+      try {
+        return await work(member.connection);
+      } finally {
+        isRunning = false;
+      }
+    };
+    try {
+      const answer = await within(deadAfter(timeout), 'no answer', run(), this.#timers);
+      // PostgreSQL confirms a cancelled commit, although no standby has it.
+      if (this.#isClosed) throw closed();
+      this.#release(member, ++this.#waiters.answers >= this.#settings.lastingLoad);
+      return answer;
+    } catch (error) {
+      this.#failed(member, isRunning ? 'abandoned' : member.connection.judge?.(error));
+      throw error;
+    }
+  }
+
+  /** Never rejects. */
+  close(): Promise<unknown> {
+    this.#isClosed = true;
+    this.#growth.cancel();
+    this.#shrinking?.cancel();
+    this.#waiters.rejectAll(closed());
+    const drop = (member: Member<Connection>) =>
+      this.#drop(member, member.state === 'busy' ? 'cancel' : 'goodbye');
+    return Promise.all([...this.#members].map(drop));
+  }
+
+  #takeIdle(): Member<Connection> | undefined {
+    const member = this.#idle.at(-1)?.isTrusted ? this.#idle.pop() : undefined;
+    if (member) member.state = 'busy';
+    return member;
+  }
+
+  async #wait(timeout: number, signal?: AbortSignal): Promise<Member<Connection>> {
+    if (this.#isClosed) throw closed();
+    if (clock.monotonic() < this.#refusesUntil) throw this.#refusals.last?.cause;
+    const explain = () => {
+      const { obstacle } = this;
+      return new Error(
+        `no connection within ${Math.round(timeout)} ms${obstacle ? `; ${obstacle}` : ''}`,
+      );
+    };
+    const member = this.#waiters.join({ timeout, signal, timers: this.#timers, explain });
+    this.#serve();
+    return member;
+  }
+
+  /** Gives idle connections to the waiting requests, and gets further ones for the rest. */
+  #serve(isUnderLoad = false): void {
+    while (this.#waiters.length > 0) {
+      const member = this.#takeIdle();
+      if (!member) break;
+      this.#waiters.serve(member);
+    }
+    if (this.#waiters.length === 0) return;
+    for (const member of this.#idle.splice(0)) void this.#ask(member);
+    const wait = this.#nextOpening(isUnderLoad) - clock.monotonic();
+    if (wait <= 0) void outsideCallers(() => this.#open());
+    else if (wait < Infinity) this.#growth.setIn(wait);
+  }
+
+  /** When to open a further connection, by the monotonic clock. Infinity: not before something changes. */
+  #nextOpening(isUnderLoad: boolean): number {
+    const { since } = this.#waiters;
+    const { usual, most, patience, timeout } = this.#settings;
+    const [working, opening] = [this.#count('idle', 'busy'), this.#count('opening')];
+    // Connections that leave a ping unanswered are probably dead, and must not keep new ones out.
+    const asked = this.#count('asked');
+    if (this.#members.size - asked >= (isUnderLoad ? most : usual)) return Infinity;
+    // The pool doubles at most, and after a refusal it tries one connection at a time.
+    const atOnce = this.#refusals.last ? 1 : Math.max(1, working);
+    if (opening >= Math.min(atOnce, this.#waiters.length)) return Infinity;
+    return Math.max(
+      working > 0 && !isUnderLoad ? since + patience : since,
+      asked > 0 ? this.#askedAt + graceOf(timeout) : since,
+      this.#refusals.nextTry(working > 0),
+    );
+  }
+
+  async #open(): Promise<void> {
+    const member = new Member(this.#create(), this.#settings.connectTimeout);
+    this.#members.add(member);
+    try {
+      // A connection that is in use reports its end by an error.
+      await member.open(() => member.state === 'idle' && void this.#drop(member));
+      this.#refusals.accepted(member.createdAt);
+      this.#release(member);
+    } catch (error) {
+      this.#refusals.refused(error);
+      if (!this.isConnected && this.#count('opening') <= 1) this.#refuseAll(error);
+      await this.#drop(member);
+    }
+  }
+
+  async #ask(member: Member<Connection>): Promise<void> {
+    this.#askedAt = clock.monotonic();
+    try {
+      await member.ask();
+    } catch {
+      return this.#drop(member); // a new connection tells the requests what is wrong
+    }
+    this.#release(member);
+  }
+
+  #release(member: Member<Connection>, isUnderLoad = false): void {
+    if (member.isClosing) return;
+    member.rest();
+    const { most, kept } = this.#settings;
+    // A connection may answer its ping after a new one has taken its place.
+    if (this.#members.size > most && this.#count('idle', 'busy') > most) {
+      void this.#drop(member, 'goodbye');
+      return;
+    }
+    this.#idle.push(member);
+    this.#serve(isUnderLoad);
+    if (!this.#shrinking && this.#members.size > kept) this.#shrink();
+  }
+
+  #failed(member: Member<Connection>, verdict: Verdict | 'abandoned' = 'broken'): void {
+    if (verdict === 'working' || verdict === 'demoted') {
+      const isOld = ({ createdAt }: Member<Connection>) =>
+        verdict === 'demoted' && clock.monotonic() - createdAt >= shortestLife;
+      for (const each of [member, ...this.#idle].filter(isOld)) void this.#drop(each, 'goodbye');
+      this.#release(member);
+      return;
+    }
+    this.#waiters.answers = 0;
+    for (const other of this.#idle) other.doubt();
+    void this.#drop(member, verdict === 'abandoned' ? 'cancel' : undefined);
+  }
+
+  /** Closes the spare connections that have been idle for long, and sets an alarm for the next one. */
+  #shrink(): void {
+    const { kept, idleTime } = this.#settings;
+    this.#shrinking = undefined;
+    while (this.#idle[0] && this.#count('idle', 'busy') > kept) {
+      const left = this.#idle[0].idleSince + idleTime - clock.monotonic();
+      if (left > 0) {
+        this.#shrinking = outsideCallers(() => new Alarm(() => this.#shrink()));
+        this.#shrinking.setIn(left);
+        return;
+      }
+      void this.#drop(this.#idle[0], 'goodbye');
+    }
+  }
+
+  /** The connection counts until it is closed, since the server is busy with it until then. Never rejects. */
+  async #drop(member: Member<Connection>, farewell?: 'goodbye' | 'cancel'): Promise<void> {
+    this.#idle = this.#idle.filter((each) => each !== member);
+    await member.close(farewell);
+    if (this.#members.delete(member)) this.#serve();
+  }
+
+  /**
+   * If as many requests wait as the core lets through, more attempts wait in its line. They would fail a few at a time,
+   * with a pause in between, and most of them would time out without learning why.
+   */
+  #refuseAll(error: unknown): void {
+    const isCrowded = this.#waiters.length >= Math.max(2, this.#settings.most - 1);
+    if (isCrowded) this.#refusesUntil = clock.monotonic() + sharedFor;
+    this.#waiters.rejectAll(error);
+  }
+
+  #count(...states: State[]): number {
+    let count = 0;
+    for (const { state } of this.#members) if (states.includes(state)) count++;
+    return count;
+  }
+}
+
+function closed(): Error {
+  return new Error('the store has been closed');
+}

@@ -1,0 +1,81 @@
+/** One connection of a pool, and its state. `Pool` decides when it is opened, used and closed. */
+import { clock, now } from '../../../base/clock.js';
+import { within } from '../../../base/time-limit.js';
+import { longestSilence, type PooledConnection } from './connection.js';
+
+/** `opening` lasts until the first ping is answered, and `asked` until a later one is. */
+export type State = 'opening' | 'idle' | 'busy' | 'asked' | 'closing';
+
+/** For how many milliseconds the server may take to confirm a goodbye. */
+const goodbyeTime = 1_000;
+
+export class Member<Connection extends PooledConnection> {
+  readonly connection: Connection;
+  state: State = 'opening';
+  /** By the monotonic clock, as is `idleSince`. */
+  readonly createdAt = clock.monotonic();
+  idleSince = NaN;
+  /** By the clock of leases, which includes the time for which the process was frozen. */
+  #trustedUntil = -Infinity;
+  readonly #connectTimeout: number;
+  #login: Promise<unknown> | undefined;
+  #closing: Promise<void> | undefined;
+
+  constructor(connection: Connection, connectTimeout: number) {
+    this.connection = connection;
+    this.#connectTimeout = connectTimeout;
+  }
+
+  get isClosing(): boolean {
+    return this.state === 'closing';
+  }
+
+  /** Whether it has answered recently, and no other connection has failed since. */
+  get isTrusted(): boolean {
+    return now() <= this.#trustedUntil;
+  }
+
+  doubt(): void {
+    this.#trustedUntil = -Infinity;
+  }
+
+  /** A login alone proves nothing: a pooler such as PgBouncer accepts it, and then keeps the first statement waiting. */
+  open(onClosed: () => void): Promise<unknown> {
+    this.#login = Promise.resolve(this.connection.open?.(onClosed));
+    const answered = this.#login.then(() => this.isClosing || this.connection.ping());
+    return within(this.#connectTimeout, 'not connected', answered, 'idle');
+  }
+
+  ask(): Promise<unknown> {
+    this.state = 'asked';
+    return within(this.#connectTimeout, 'no answer', this.connection.ping(), 'idle');
+  }
+
+  /** The connection has answered, and is free. */
+  rest(): void {
+    this.state = 'idle';
+    this.idleSince = clock.monotonic();
+    this.#trustedUntil = now() + longestSilence;
+  }
+
+  /** Never rejects. @param farewell what to tell the server first. Only the first call counts. */
+  close(farewell?: 'goodbye' | 'cancel'): Promise<void> {
+    this.state = 'closing';
+    this.#closing ??= this.#say(farewell)
+      .catch(() => {}) // the server has gone, or is silent
+      .then(() => this.connection.destroy?.());
+    return this.#closing;
+  }
+
+  async #say(farewell?: 'goodbye' | 'cancel'): Promise<void> {
+    const { connection } = this;
+    if (farewell === 'cancel' && connection.cancel) {
+      await within(this.#connectTimeout, 'not cancelled', connection.cancel(), 'idle');
+    }
+    if (farewell === 'goodbye' && this.#login) {
+      // MySQL counts a login that is broken off as an error of the whole host.
+      const ended = this.#login.then(() => connection.end?.());
+      await within(goodbyeTime, 'not closed', ended, 'idle');
+    }
+  }
+}

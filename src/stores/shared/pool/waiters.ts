@@ -1,0 +1,70 @@
+/** The requests that wait for a connection of a pool, in the order in which they came. */
+import { onAbort } from '../../../base/abort.js';
+import { clock, type TimerKind } from '../../../base/clock.js';
+import { TimeLimit } from '../../../base/time-limit.js';
+
+interface Wait {
+  /** In milliseconds. */
+  readonly timeout: number;
+  readonly signal: AbortSignal | undefined;
+  readonly timers: TimerKind;
+  /** Returns the error for a wait that has timed out. */
+  explain(): Error;
+}
+
+interface Waiter<Member> {
+  readonly since: number;
+  resolve(member: Member): void;
+  reject(error: unknown): void;
+  /** Stops its timer and its listener. */
+  end(): void;
+}
+
+export class Waiters<Member> {
+  /** How many requests were answered since the line began, or since a request gave up. The pool counts them. */
+  answers = 0;
+  readonly #line: Waiter<Member>[] = [];
+
+  get length(): number {
+    return this.#line.length;
+  }
+
+  /** Since when the first one waits, by the monotonic clock. */
+  get since(): number {
+    return this.#line[0]?.since ?? Infinity;
+  }
+
+  join({ timeout, signal, timers, explain }: Wait): Promise<Member> {
+    if (this.#line.length === 0) this.answers = 0;
+    return new Promise((resolve, reject) => {
+      const giveUp = (error: unknown) => {
+        end();
+        this.#line.splice(this.#line.indexOf(waiter), 1);
+        this.answers = 0;
+        reject(error);
+      };
+      const limit = new TimeLimit(timeout, () => giveUp(explain()), timers);
+      const stopListening = signal && onAbort(signal, () => giveUp(signal.reason));
+      const end = () => {
+        limit.end();
+        stopListening?.();
+      };
+      const waiter = { since: clock.monotonic(), resolve, reject, end };
+      this.#line.push(waiter);
+    });
+  }
+
+  /** Gives the connection to the first in line. */
+  serve(member: Member): void {
+    const first = this.#line.shift();
+    first?.end();
+    first?.resolve(member);
+  }
+
+  rejectAll(error: unknown): void {
+    for (const { end, reject } of this.#line.splice(0)) {
+      end();
+      reject(error);
+    }
+  }
+}

@@ -1,0 +1,241 @@
+/** When a pool opens, pings and closes its connections. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { pause } from '../../../../src/base/clock.js';
+import type { PooledConnection, Verdict } from '../../../../src/stores/shared/pool/connection.js';
+import { Pool } from '../../../../src/stores/shared/pool/index.js';
+import { sqlSizes } from '../../../../src/stores/shared/pool/settings.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
+
+const clock = useFakeClock();
+const never = () => new Promise<never>(() => {});
+const roundTrip = () => pause(10);
+const full = new Error('the server is full');
+const refuse = () => Promise.reject(full);
+const failWith = (verdict: Verdict) => () =>
+  Promise.reject(Object.assign(new Error(verdict), { verdict }));
+
+class Connection implements PooledConnection {
+  /** What the pool has done with it. */
+  readonly log: string[] = [];
+  onClosed = () => {};
+
+  constructor(
+    readonly login: () => Promise<unknown>,
+    public answer: () => Promise<unknown>,
+  ) {}
+
+  get isOpen(): boolean {
+    return !this.log.includes('destroy');
+  }
+
+  open(onClosed: () => void) {
+    this.onClosed = onClosed;
+    return this.login();
+  }
+
+  ping() {
+    this.log.push('ping');
+    return this.answer();
+  }
+
+  judge = (error: unknown) => Object(error).verdict;
+  end = async () => this.log.push('goodbye');
+  cancel = async () => this.log.push('cancel');
+  destroy = () => this.log.push('destroy');
+}
+
+function poolOf(most = 10) {
+  const all: Connection[] = [];
+  /** What new connections meet. */
+  const server: Record<'login' | 'answer', () => Promise<unknown>> = {
+    login: roundTrip,
+    answer: roundTrip,
+  };
+  const create = () => all[all.push(new Connection(server.login, server.answer)) - 1] as Connection;
+  const pool = new Pool(create, { ...sqlSizes(most), timeout: 5_000, connectTimeout: 5_000 });
+  const request = () => pool.use((connection) => connection.answer().then(() => connection));
+  /** Rejects if any request fails. */
+  const load = (callers: number, ms: number) => {
+    const end = clock.monotonic() + ms;
+    const caller = async () => {
+      while (clock.monotonic() < end) await request();
+    };
+    return clock.passing(Promise.all(Array.from({ length: callers }, caller)));
+  };
+  return { pool, all, server, request, load, open: () => all.filter(({ isOpen }) => isOpen) };
+}
+
+test('requests that wait only briefly share one connection, and a few jobs get two', async () => {
+  const { all, load } = poolOf();
+  await load(2, 5_000);
+  assert.equal(all.length, 1);
+  for (let round = 0; round < 5; round++) await load(10, 300);
+  assert.equal(all.length, 2);
+});
+
+test('a lasting load gets further connections, which end with a goodbye, and two stay for good', async () => {
+  const { all, load, open } = poolOf(6);
+  await load(20, 2_000);
+  assert.equal(all.length, 6);
+  await load(1, 6_000);
+  assert.equal(open().length, 2);
+  await clock.advance(3_600_000);
+  const closed = all.filter(({ isOpen }) => !isOpen);
+  assert.deepEqual(
+    closed.map(({ log }) => `${log}`),
+    Array(4).fill('ping,goodbye,destroy'),
+  );
+});
+
+for (const [what, statement] of [
+  ['hang', never],
+  ['fail after a wait', () => pause(250).then(failWith('working'))],
+] as const) {
+  test(`while statements ${what}, the pool stays at two connections`, async () => {
+    const { pool, open } = poolOf();
+    for (let request = 0; request < 600; request++) {
+      pool.use(statement).catch(() => {});
+      await clock.advance(100);
+      assert.ok(open().length <= 2);
+    }
+    assert.equal(open().length, 2);
+  });
+}
+
+test('a statement without an answer is cancelled, and its connection is not used again', async () => {
+  const { pool, all, request } = poolOf();
+  await clock.passing(assert.rejects(pool.use(never), /no answer within 6000 ms/));
+  assert.deepEqual(all[0]?.log, ['ping', 'cancel', 'destroy']);
+  assert.equal(await clock.passing(request()), all[1]);
+});
+
+test('the answer to a statement that close has cancelled does not count', async () => {
+  const { pool, all } = poolOf();
+  const granted = assert.rejects(
+    pool.use(() => pause(1_000)),
+    /has been closed/,
+  );
+  await clock.advance(100);
+  await pool.close();
+  assert.deepEqual(all[0]?.log, ['ping', 'cancel', 'destroy']);
+  await clock.passing(granted);
+  await assert.rejects(pool.use(roundTrip), /has been closed/);
+});
+
+test('close lets a login finish, and says goodbye', async () => {
+  const { pool, all, request } = poolOf();
+  const rejected = assert.rejects(request(), /has been closed/);
+  await clock.passing(Promise.all([pool.close(), rejected]));
+  assert.deepEqual(all[0]?.log, ['goodbye', 'destroy']);
+});
+
+for (const [what, change] of [
+  ['refuses further connections', { login: refuse }],
+  ['leaves further logins unanswered', { login: never }],
+  ['lets further connections log in, but does not answer them', { answer: never }],
+] as const) {
+  test(`no request fails, and the pool seldom tries again, if the server ${what}`, async () => {
+    const { all, server, load } = poolOf();
+    await load(1, 100);
+    Object.assign(server, change);
+    await load(10, 20_000);
+    assert.ok(all.length >= 3 && all.length <= 6, `${all.length} connections`);
+  });
+}
+
+test('without a connection, requests share about two tries a second, and the first try afterwards serves them', async () => {
+  const { all, server, request } = poolOf();
+  server.login = refuse;
+  for (let count = 0; count < 200; count++) {
+    assert.rejects(request(), full);
+    await clock.advance(100);
+  }
+  assert.ok(all.length >= 30 && all.length <= 48, `${all.length} tries in 20 s`);
+  await clock.advance(600);
+  await clock.passing(assert.rejects(request(), full));
+  server.login = roundTrip;
+  await clock.passing(request());
+});
+
+test('a refusal that fails a crowd also fails the requests that come right behind it', async () => {
+  const { all, server, request } = poolOf();
+  server.login = () => roundTrip().then(refuse);
+  await clock.passing(Promise.allSettled(Array.from({ length: 9 }, request)));
+  await assert.rejects(request(), full);
+  assert.equal(all.length, 1);
+});
+
+test('after a silence, a connection is pinged and kept', async () => {
+  const { all, request } = poolOf();
+  await clock.passing(request());
+  clock.suspend(60_000);
+  await clock.passing(request());
+  assert.deepEqual(
+    all.map(({ log }) => log),
+    [['ping', 'ping']],
+  );
+});
+
+test('if all connections were forgotten, the request gets a new one after half a second', async () => {
+  const { all, load, open, request } = poolOf(2);
+  await load(10, 300);
+  for (const connection of all) connection.answer = never;
+  clock.suspend(60_000);
+  const start = clock.monotonic();
+  assert.equal(await clock.passing(request()), all[2]);
+  assert.equal(clock.monotonic() - start, 530);
+  await clock.advance(5_000);
+  assert.deepEqual(open(), [all[2]]);
+});
+
+test('connections that answer late do not take the pool beyond its limit', async () => {
+  const { all, load, open } = poolOf(2);
+  await load(10, 300);
+  for (const connection of all) connection.answer = () => pause(2_000);
+  clock.suspend(60_000);
+  await load(1, 3_000);
+  assert.deepEqual([all.length, open().length], [3, 2]);
+});
+
+test('after one connection has failed, the others are pinged before they are used', async () => {
+  const { pool, all, load, open, request } = poolOf();
+  await load(10, 300);
+  await assert.rejects(pool.use(failWith('broken')));
+  assert.deepEqual((await clock.passing(request())).log, ['ping', 'ping']);
+  assert.deepEqual([all.length, open().length], [2, 1]);
+});
+
+test('an idle connection that ends is not used again', async () => {
+  const { all, request } = poolOf();
+  (await clock.passing(request())).onClosed();
+  assert.equal(await clock.passing(request()), all[1]);
+});
+
+test('a read-only server loses all idle connections at once, and then one a second', async () => {
+  const { pool, all, load, open } = poolOf();
+  await load(10, 300);
+  await clock.advance(1_000);
+  await clock.passing(assert.rejects(pool.use(failWith('demoted'))));
+  assert.deepEqual(open(), []);
+  for (let request = 0; request < 100; request++) {
+    await clock.passing(assert.rejects(pool.use(failWith('demoted'))));
+    await clock.advance(100);
+  }
+  assert.ok(all.length >= 10 && all.length <= 13, `${all.length} connections`);
+});
+
+test('a request that is aborted while it waits is never sent', async () => {
+  const { pool, all } = poolOf(2);
+  for (const statement of [never, never]) pool.use(statement).catch(() => {});
+  const stop = new AbortController();
+  const waiting = assert.rejects(
+    pool.use(async () => assert.fail('it was sent'), undefined, stop.signal),
+    full,
+  );
+  await clock.advance(1_000);
+  stop.abort(full);
+  await waiting;
+  await clock.advance(10_000);
+  assert.equal(all.length, 2);
+});
