@@ -1,9 +1,10 @@
 /** etcd: one node, or several nodes of a cluster. */
 
-import type { Backend } from '../backend.js';
+import type { EtcdTls } from '../../stores/etcd/index.js';
+import { type Backend, permanent } from '../backend.js';
 import { UsageError } from '../errors.js';
 import { hostAndPort } from '../hosts.js';
-import { tlsFiles } from '../tls.js';
+import { type TlsFiles, tlsFiles } from '../tls.js';
 import type { Scheme } from '../url.js';
 
 const plain: Scheme = {
@@ -29,18 +30,19 @@ export const etcd: Backend = {
     if ((user === undefined) !== (password === undefined)) {
       throw new UsageError('the URL of etcd names a user and a password, or neither');
     }
-    const tls = tlsFiles(parameters, files);
+    const tls = alwaysCurrent(tlsFiles(parameters, files));
     const protocol = scheme === 'etcds' ? 'https' : 'http';
     const endpoints = hosts.map((host) => `${protocol}://${hostAndPort(host)}`);
     const { EtcdStore } = await import('../../stores/etcd/index.js');
-    const create = (first: number) => {
-      const options = { prefix, ttl, timeout, owner, user, password, tls: tls() };
-      const rotated = [...endpoints.slice(first), ...endpoints.slice(0, first)];
-      const server = { kind: 'etcd', endpoints: rotated, options } as const;
-      return { store: new EtcdStore(rotated, options), server };
-    };
-    // Each new store asks another node first, since a silent node may be the reason why it replaces the one before.
-    let stores = 0;
-    return { template: create(0).store, connect: async () => create(stores++ % endpoints.length) };
+    const options = { prefix, ttl, timeout, owner, user, password, tls };
+    const store = new EtcdStore(endpoints, options);
+    return permanent({ store, server: { kind: 'etcd', endpoints, options } });
   },
 };
+
+/** The store reads these properties for each new connection. @throws UnusableStore if a file cannot be read now. */
+function alwaysCurrent(read: () => TlsFiles): EtcdTls {
+  const names = Object.keys(read()) as (keyof TlsFiles)[];
+  const getters = names.map((name) => [name, { get: () => read()[name], enumerable: true }]);
+  return Object.defineProperties({}, Object.fromEntries(getters));
+}

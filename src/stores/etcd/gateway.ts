@@ -31,27 +31,29 @@ const shareOfTimeout = 0.4;
 const probeInterval = 5_000;
 
 export class Gateway {
-  readonly #endpoints: readonly string[];
+  readonly #endpoints: readonly Transport[];
   readonly #timeout: number;
-  readonly #transport: Transport;
   readonly #login: Login | undefined;
   /** The open streams, and the endpoint of each. */
-  readonly #streams = new Map<ClientRequest, string>();
+  readonly #streams = new Map<ClientRequest, Transport>();
   /** When each endpoint last answered, by the monotonic clock. */
-  readonly #answered = new Map<string, number>();
+  readonly #answered = new Map<Transport, number>();
   /** Counts up with each change of the endpoint. */
   #current = 0;
 
   constructor(endpoints: readonly string[], { timeout, tls, credentials }: GatewayOptions) {
-    this.#endpoints = endpoints;
+    this.#endpoints = endpoints.map((origin) => new Transport(origin, tls, timeout));
     this.#timeout = timeout;
-    this.#transport = new Transport(this.#endpoint.startsWith('https:'), tls);
     const authenticate = (body: Json) => this.#ask('auth/authenticate', body, 'repeatable');
     this.#login = credentials && new Login(credentials, authenticate);
   }
 
   get size(): number {
     return this.#endpoints.length;
+  }
+
+  get obstacle(): string | undefined {
+    return this.#endpoint.obstacle;
   }
 
   /**
@@ -82,23 +84,23 @@ export class Gateway {
     const login = this.#login?.headers();
     const headers = { ...(await login), 'Grpc-Metadata-Hasleader': 'true' };
     // The login may have switched to another endpoint.
-    const url = this.#endpoint;
-    const request = this.#transport.stream(`${url}/v3/${path}`, body, headers);
+    const endpoint = this.#endpoint;
+    const request = endpoint.stream(path, body, headers);
     request.on('socket', (socket) => socket.setKeepAlive(true, probeInterval));
     request.on('close', () => this.#streams.delete(request));
-    request.on('error', () => this.#switchFrom(url));
-    this.#streams.set(request, url);
+    request.on('error', () => this.#switchFrom(endpoint));
+    this.#streams.set(request, endpoint);
     return { request, refused: () => login && this.#login?.invalidate(login) };
   }
 
-  get #endpoint(): string {
-    return this.#endpoints[this.#current % this.#endpoints.length] as string;
+  get #endpoint(): Transport {
+    return this.#endpoints[this.#current % this.#endpoints.length] as Transport;
   }
 
-  #switchFrom(url: string): void {
-    if (url !== this.#endpoint || this.size === 1) return;
+  #switchFrom(endpoint: Transport): void {
+    if (endpoint !== this.#endpoint || this.size === 1) return;
     this.#current += 1;
-    for (const [stream, where] of this.#streams) if (where === url) stream.destroy();
+    for (const [stream, where] of this.#streams) if (where === endpoint) stream.destroy();
   }
 
   async #ask(path: string, body: Json, repetition: Repetition, headers: Json = {}): Promise<Json> {
@@ -106,20 +108,20 @@ export class Gateway {
     const share = this.size > 1 ? shareOfTimeout : 1;
     const end = clock.monotonic() + this.#timeout;
     for (let tries = 1; ; tries++) {
-      const url = this.#endpoint;
+      const endpoint = this.#endpoint;
       const start = clock.monotonic();
       const limit = Math.min(this.#timeout * share, end - start);
       try {
-        const answer = await this.#transport.ask(`${url}/v3/${path}`, text, headers, limit);
-        this.#answered.set(url, clock.monotonic());
+        const answer = await endpoint.ask(path, text, headers, limit);
+        this.#answered.set(endpoint, clock.monotonic());
         return answer;
       } catch (error) {
         const isSilent = error instanceof NoAnswer;
         const isCutOff = error instanceof EtcdError && error.status === unavailable;
         if (!isSilent && !isCutOff) throw error;
         // The endpoint has answered other requests meanwhile: only this one is slow, and would be elsewhere, too.
-        const isSlow = isSilent && error.wasSent && (this.#answered.get(url) ?? 0) > start;
-        if (!isSlow) this.#switchFrom(url);
+        const isSlow = isSilent && error.wasSent && (this.#answered.get(endpoint) ?? 0) > start;
+        if (!isSlow) this.#switchFrom(endpoint);
         const mayRepeat = repetition === 'repeatable' || (isSilent && !error.wasSent);
         if (!mayRepeat || tries >= this.size || clock.monotonic() >= end) throw error;
       }

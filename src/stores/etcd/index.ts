@@ -39,11 +39,12 @@ export class EtcdStore implements LockStore {
   readonly timeout: number;
   readonly ownerLabel: string | boolean;
   readonly maxTtl = maxTtl;
-  /** Each opens a connection, and writes to the disks of the cluster. */
+  /** Each needs a connection, and writes to the disks of the cluster. */
   readonly maxAttemptsInFlight: number = 64;
   readonly sharesRefusals: boolean = true;
   readonly #prefix: string;
   readonly #mailbox = randomBytes(8).toString('hex');
+  readonly #gateway: Gateway;
   readonly #leases: EtcdLeases;
   readonly #reservations = new Reservations();
   readonly #locks: Locks;
@@ -62,11 +63,17 @@ export class EtcdStore implements LockStore {
     this.ownerLabel = owner;
     this.#prefix = prefix;
     const gateway = new Gateway(urls, { timeout, tls, credentials });
+    this.#gateway = gateway;
     this.#leases = new EtcdLeases(gateway);
     const access = { gateway, leases: this.#leases, reservations: this.#reservations };
     this.#locks = new Locks(access);
     this.#watches = new LockWatches(gateway, this.#reservations, this.timeout);
     this.#queue = new Queue(access, this.#locks, this.#watches);
+  }
+
+  /** Why requests get no answer, if the store cannot connect, or its connections are busy. */
+  get obstacle(): string | undefined {
+    return this.#gateway.obstacle;
   }
 
   async acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {

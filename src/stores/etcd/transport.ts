@@ -1,12 +1,14 @@
-/** Sends HTTP requests over connections that it keeps open. None of them keeps the process alive. */
-import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
-import { Agent as SecureAgent, request as secureRequest } from 'node:https';
+/** Sends requests to one endpoint of etcd, over a pool of connections. None of them keeps the process alive. */
+import type { ClientRequest, IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { SecureContextOptions } from 'node:tls';
+import { clock } from '../../base/clock.js';
 import { reasonOf } from '../../base/errors.js';
 import { shown } from '../../base/shown.js';
-import { TimeLimit } from '../../base/time-limit.js';
+import { within } from '../../base/time-limit.js';
+import { Pool } from '../shared/pool/index.js';
+import { generousSizes } from '../shared/pool/settings.js';
 import { EtcdError, errorOf, type Json, parse } from './answers.js';
+import { HttpConnection, post } from './http.js';
 
 /** Options for TLS connections. Certificates and keys are in PEM format, as for `tls.connect()` of Node.js. */
 export interface EtcdTls {
@@ -25,81 +27,80 @@ export class NoAnswer extends Error {
   /** False if the server certainly has not received the request. */
   readonly wasSent: boolean;
 
-  constructor(url: string, reason: string, wasSent: boolean, cause?: unknown) {
-    super(`no answer from ${new URL(url).origin}: ${reason}`, { cause });
+  constructor(origin: string, reason: string, wasSent: boolean, cause?: unknown) {
+    super(`no answer from ${origin}: ${reason}`, { cause });
     this.wasSent = wasSent;
   }
 }
 
-/** After how many milliseconds an unused connection is closed. */
-const idleTime = 60_000;
+/** After a stream was refused, no other one to that endpoint is opened for this many milliseconds. */
+const streamPause = 1_000;
 
+/** The way to one endpoint. */
 export class Transport {
-  readonly #agent: Agent;
-  readonly #tls: SecureContextOptions;
+  readonly #origin: string;
+  readonly #tls: EtcdTls;
+  readonly #pool: Pool<HttpConnection>;
+  /** `until` is by the monotonic clock. */
+  #streamFailure: { readonly cause: unknown; readonly until: number } | undefined;
 
-  constructor(isSecure: boolean, tls: EtcdTls) {
-    // Node.js accepts any Uint8Array, but its types only Buffer.
-    this.#tls = tls as SecureContextOptions;
-    const options = { keepAlive: true, timeout: idleTime };
-    this.#agent = isSecure ? new SecureAgent({ ...options, ...this.#tls }) : new Agent(options);
+  /** @param tls is read for each new connection. */
+  constructor(origin: string, tls: EtcdTls, timeout: number) {
+    this.#origin = origin;
+    this.#tls = tls;
+    // The store has no `close`, so the pool must not keep its last connections.
+    const settings = { ...generousSizes, kept: 0, timeout, connectTimeout: timeout };
+    this.#pool = new Pool(() => new HttpConnection(origin, tls), settings, 'idle');
+  }
+
+  get obstacle(): string | undefined {
+    return this.#pool.obstacle;
   }
 
   /**
    * @param limit the time limit, in milliseconds.
    * @throws {@link EtcdError} for an error of etcd, {@link NoAnswer} without an answer.
    */
-  ask(url: string, body: string, headers: Json, limit: number): Promise<Json> {
-    return new Promise((resolve, reject) => {
-      let wasSent = false;
-      const sent = this.#send(url, body, headers, { agent: this.#agent });
-      const fail = (reason: string, cause?: unknown) => {
-        time.end();
-        reject(new NoAnswer(url, reason, wasSent, cause));
-      };
-      const late = () => {
-        fail(`nothing within ${Math.round(limit)} ms`);
-        sent.destroy();
-      };
-      const time = new TimeLimit(limit, late, 'idle');
-      sent.on('socket', (socket) => {
-        if (!socket.connecting) wasSent = true;
-        else socket.once('connect', () => (wasSent = true));
-      });
-      sent.on('error', (error) => fail(reasonOf(error), error));
-      sent.on('response', (response) => {
-        const answered = read(response).finally(() => time.end());
-        answered.then(resolve, (error) => {
-          if (error instanceof EtcdError) reject(error);
-          else fail(reasonOf(error), error);
-        });
-      });
-    });
+  async ask(path: string, body: string, headers: Json, limit: number): Promise<Json> {
+    let wasSent = false;
+    const onSent = () => {
+      wasSent = true;
+    };
+    const send = (connection: HttpConnection) => connection.post({ path, body, headers }, onSent);
+    try {
+      // The pool gives the connection more time: the request may have used most of its own in waiting for it.
+      const response = await within(limit, 'nothing', this.#pool.use(send, limit), 'idle');
+      return answerIn(response.status, response.body);
+    } catch (error) {
+      if (error instanceof EtcdError) throw error;
+      throw new NoAnswer(this.#origin, reasonOf(error), wasSent, error);
+    }
   }
 
   /**
    * Sends a request with a streamed answer, on a connection of its own. The caller must destroy the request in the end.
+   *
+   * @throws the error of a stream that was just refused. Each lock that is watched would otherwise try for itself.
    */
-  stream(url: string, body: string, headers: Json): ClientRequest {
-    return this.#send(url, body, headers, { agent: false, ...this.#tls });
-  }
-
-  #send(url: string, body: string, headers: Json, options: object): ClientRequest {
-    const send = url.startsWith('https:') ? secureRequest : request;
-    const length = Buffer.byteLength(body);
-    const types = { 'Content-Type': 'application/json', 'Content-Length': length };
-    const sent = send(url, { method: 'POST', ...options, headers: { ...headers, ...types } });
-    sent.on('socket', (socket) => socket.unref());
-    sent.end(body);
-    return sent;
+  stream(path: string, body: string, headers: Json): ClientRequest {
+    const failure = this.#streamFailure;
+    if (failure && clock.monotonic() < failure.until) throw failure.cause;
+    const sent = post(this.#origin, { path, body, headers }, { agent: false, ...this.#tls });
+    const onRefused = (cause: unknown) => {
+      this.#streamFailure = { cause, until: clock.monotonic() + streamPause };
+    };
+    return sent.once('error', onRefused).once('response', () => sent.off('error', onRefused));
   }
 }
 
 /** @throws {@link EtcdError} for an error of etcd, another Error for anything that does not come from etcd. */
 export async function read(response: IncomingMessage): Promise<Json> {
-  const body = await text(response);
+  return answerIn(response.statusCode, await text(response));
+}
+
+function answerIn(status: number | undefined, body: string): Json {
   const answer = parse(body);
-  if (response.statusCode === 200 && answer) return answer;
+  if (status === 200 && answer) return answer;
   if (answer) throw errorOf(answer);
-  throw new Error(`HTTP status ${response.statusCode}, and not JSON but ${shown(body)}`);
+  throw new Error(`HTTP status ${status}, and not JSON but ${shown(body)}`);
 }

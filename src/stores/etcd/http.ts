@@ -1,0 +1,75 @@
+/** One HTTP connection to etcd. */
+import { Agent, type ClientRequest, request } from 'node:http';
+import { Agent as SecureAgent, request as secureRequest } from 'node:https';
+import { text } from 'node:stream/consumers';
+import { oneSocket, reportingClose } from '../shared/pool/agent.js';
+import type { PooledConnection } from '../shared/pool/connection.js';
+
+export interface HttpRequest {
+  readonly path: string;
+  readonly body: string;
+  readonly headers: object;
+}
+
+export interface HttpResponse {
+  readonly status: number | undefined;
+  readonly body: string;
+}
+
+export class HttpConnection implements PooledConnection {
+  readonly #origin: string;
+  readonly #tls: object;
+  #agent: Agent | undefined;
+
+  constructor(origin: string, tls: object) {
+    this.#origin = origin;
+    this.#tls = tls;
+  }
+
+  async open(onClosed: () => void): Promise<void> {
+    const isSecure = this.#origin.startsWith('https:');
+    const agent = isSecure ? new SecureAgent({ ...oneSocket, ...this.#tls }) : new Agent(oneSocket);
+    this.#agent = reportingClose(agent, onClosed);
+  }
+
+  /** Any answer will do. The gateway answers a path that does not exist by itself, without a login or a leader. */
+  ping(): Promise<unknown> {
+    const ping = { path: 'ping', body: '{}', headers: {} };
+    return responseTo(post(this.#origin, ping, { agent: this.#agent }));
+  }
+
+  /** @param onSent is called once the server may have received the request. */
+  post(message: HttpRequest, onSent: () => void): Promise<HttpResponse> {
+    const sent = post(this.#origin, message, { agent: this.#agent });
+    sent.on('socket', (socket) => (socket.connecting ? socket.once('connect', onSent) : onSent()));
+    return responseTo(sent);
+  }
+
+  destroy(): void {
+    this.#agent?.destroy();
+  }
+}
+
+export function post(
+  origin: string,
+  { path, body, headers }: HttpRequest,
+  options: object,
+): ClientRequest {
+  const send = origin.startsWith('https:') ? secureRequest : request;
+  const types = { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) };
+  const sent = send(`${origin}/v3/${path}`, {
+    method: 'POST',
+    ...options,
+    headers: { ...headers, ...types },
+  });
+  sent.on('socket', (socket) => socket.unref());
+  return sent.end(body);
+}
+
+function responseTo(sent: ClientRequest): Promise<HttpResponse> {
+  return new Promise((resolve, reject) => {
+    sent.on('error', reject).on('response', (response) => {
+      text(response).then((body) => resolve({ status: response.statusCode, body }), reject);
+    });
+  });
+}
