@@ -32,6 +32,11 @@ const entries = Object.values(subpaths).map((file) => `^${file.replaceAll('.', '
 const addOns = ['^src/testing/', '^src/opentelemetry/'];
 
 const inspection = '^src/stores/.*/inspect\\.ts$';
+/** The pool, and what `open/` and the stores both know about connections and their errors. */
+const connections = [
+  '^src/stores/shared/(pool/|abort-after|options)',
+  '^src/stores/(postgres|mysql)/(cancel|errors)',
+];
 /** The format of the records that `schedule` writes, and `dlock --status` reads. */
 const jobRecords = '^src/schedule/format\\.ts$';
 
@@ -78,7 +83,7 @@ export default {
       from: { path: '^src/(cli|open)/' },
       to: {
         path: '^src/',
-        pathNot: ['^src/(cli|open|base)/', inspection, jobRecords, ...entries],
+        pathNot: ['^src/(cli|open|base)/', inspection, ...connections, jobRecords, ...entries],
         dependencyTypesNot: ['type-only'],
       },
     },

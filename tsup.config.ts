@@ -138,7 +138,7 @@ export default defineConfig([
       // References in source files are lost when the declarations are bundled.
       banner: '/// <reference lib="esnext.disposable" />',
       // `npm run typecheck` checks the types. Checking them here would take longer than the rest of the build.
-      compilerOptions: { noCheck: true },
+      compilerOptions: { noCheck: true, stripInternal: true },
     },
   },
 ]);

@@ -23,6 +23,7 @@ export default {
   ignoredHighlightLanguages: ['crontab', 'console'],
   highlightLanguages: ['typescript', 'javascript', 'bash', 'json', 'ini', 'sql', 'yaml', 'hcl'],
   disableSources: true,
+  excludeInternal: true,
   // That page omits types whose base is not exported, and their links to it would be dead.
   includeHierarchySummary: false,
   treatWarningsAsErrors: true,

@@ -13,7 +13,7 @@ import { muteClients } from './output/mute.js';
 import { Reporter } from './output/reporter.js';
 import type { Signals } from './process/signals.js';
 import { supervise } from './process/supervise.js';
-import { type NamedStore, storeNamedBy } from './store.js';
+import { type NamedStore, sayGoodbye, storeNamedBy } from './store.js';
 import { StoreRetry } from './store-retry.js';
 import { unlessAborted } from './unless-aborted.js';
 
@@ -102,16 +102,18 @@ async function runWithStore(
   const afterCommand = isPeriodDone ? releaseLimits.periodDone : releaseLimits.commandEnded;
   const limit = status === undefined ? releaseLimits.notRun : afterCommand;
   const isReleased = await within(limit, 'not released', released).then(
-    () => settle(settleLimit).then(() => true),
+    () => true,
     () => false,
   );
-  if (status === undefined) return outcome;
+  const isSettled = isReleased && (await settle(settleLimit));
   // The loss of a lease has been reported already.
-  if (!isReleased && status !== exitCodes.lost) {
+  if (!isReleased && status !== undefined && status !== exitCodes.lost) {
     reportUnreleased(isPeriodDone, settings, reporter);
   }
-  // The outcome is still pending if the store does not answer.
-  return Promise.race([outcome, status]);
+  // After a command, the outcome is still pending if the store does not answer.
+  const result = await (status === undefined ? outcome : Promise.race([outcome, status]));
+  if (isSettled) await sayGoodbye(store);
+  return result;
 }
 
 /** Reports why the command did not run, if it did not, and returns the status to exit with. */

@@ -1,4 +1,5 @@
 /** Opens the store that the user named, or the default one. */
+import { within } from '../base/time-limit.js';
 import type { StoreTarget } from '../open/backend.js';
 import { directoryTarget } from '../open/backends/file.js';
 import { memoryTarget } from '../open/backends/memory.js';
@@ -60,4 +61,12 @@ async function connect(targets: StoreTarget[], options: OpenStoreOptions): Promi
   });
   await store.connect();
   return store;
+}
+
+/** How long dlock waits for its connections to close before it exits, in milliseconds. */
+const goodbyeLimit = 250;
+
+/** MySQL and MariaDB log each connection that ends without a goodbye. Never rejects. */
+export async function sayGoodbye(store: ManagedStore | undefined): Promise<void> {
+  if (store) await within(goodbyeLimit, 'not closed', store.close()).catch(() => {});
 }

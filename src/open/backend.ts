@@ -1,10 +1,11 @@
 /** The steps from a URL to a store: a target loads a driver, and the driver connects. */
 import type { Collection } from 'mongodb';
-import type { Pool as MysqlPool } from 'mysql2/promise';
-import type { Pool } from 'pg';
+import type { Connection as MysqlClient } from 'mysql2/promise';
+import type { Client as PgClient } from 'pg';
 import type { LockStore, Query, WithDurations } from '../index.js';
 import type { EtcdStoreOptions } from '../stores/etcd/index.js';
 import type { MemcacheClient } from '../stores/memcache/index.js';
+import type { OwnPool } from '../stores/shared/sql/connections.js';
 import type { Advice } from './advice.js';
 import type { Host } from './hosts.js';
 import type { OpenStoreOptions } from './options.js';
@@ -42,8 +43,6 @@ export interface StoreTarget {
 export interface Driver {
   /** A store with the same settings and methods as the connected ones will have. */
   readonly template: LockStore;
-  /** The time limit for `connect`, in milliseconds, if the URL sets one. */
-  readonly connectTimeout?: number | undefined;
   /** Remedies for errors that a mistake in this URL causes. They apply until the store has answered a request. */
   readonly advice?: readonly Advice[];
   /** Creates a new client, with the certificate files as they are now. */
@@ -55,13 +54,13 @@ export interface Driver {
 export interface ClientContext {
   /** The value for the client's own time limits, in milliseconds. It is never less than the store's `timeout`. */
   readonly timeLimit: number;
-  /** True until a client of this store has connected. Only that one creates the table or the index. */
+  /** True until a client of this store has connected. Only that one creates the index. */
   readonly isFirst: boolean;
   /** Registers what closes the client. It is called at once if the client is no longer wanted. */
   atClose(close: () => unknown): void;
   /** Reports an error that the client only emits as an event, so that messages can name it. */
   failed(cause: unknown): void;
-  /** The same as `failed`, and the next request gets a new client. */
+  /** The same as `failed`, and the client is pinged before the next request. */
   lost(cause: unknown): void;
 }
 
@@ -70,12 +69,31 @@ export interface Connection {
   readonly store: LockStore;
   /** Absent for `memory:`. */
   readonly server?: ServerAccess;
-  /** True if each lock is on one of several nodes. An answer for one lock then says nothing about the others. */
-  readonly isSharded?: boolean;
-  /** True for a store without a client of its own, which there is no reason to replace. */
-  readonly isPermanent?: boolean;
-  /** How many connections its pool can still add. The store's `maxAttemptsInFlight` counts only those that it has. */
-  readonly roomToGrow?: () => number;
+  /** How to find out whether the client still works. Without it, the client is never replaced. */
+  readonly probe?: Probe;
+  /** The pool of a client that is never replaced, if it has one. */
+  readonly pool?: {
+    readonly isConnected: boolean;
+    readonly obstacle: string | undefined;
+    connect(): Promise<void>;
+    close(): Promise<unknown>;
+  };
+}
+
+export interface Probe {
+  /** Resolves if the server could serve a request for this lock. It changes nothing, and waits for no transaction. */
+  ping(lock: string): Promise<unknown>;
+  /** Whether the server has answered with this error, over a connection that works. */
+  isAnswer(error: unknown): boolean;
+  /** Whether the client has lost its connection, and is trying to reconnect. */
+  isOffline?(): boolean;
+  /** Only for a cluster, where an answer for one lock says nothing about the other nodes. Pings all that are in use. */
+  readonly pingNodes?: () => Promise<unknown>;
+}
+
+/** The ping for a store that has no cheaper one. No lock has this token, and it needs no further permissions. */
+export function pingByExtension(store: LockStore): Probe['ping'] {
+  return (lock) => store.extend(lock, 'nobody', 1);
 }
 
 /** A store whose client the command can use directly. */
@@ -87,8 +105,16 @@ export interface LoadedStore {
 /** The way to a store's data, for `dlock --status` and `dlock --break`. */
 export type ServerAccess =
   | { readonly kind: 'redis'; readonly client: object }
-  | { readonly kind: 'postgres'; readonly pool: Pool; readonly table: string | undefined }
-  | { readonly kind: 'mysql'; readonly pool: MysqlPool; readonly table: string | undefined }
+  | {
+      readonly kind: 'postgres';
+      readonly pool: OwnPool<Pick<PgClient, 'query'>>;
+      readonly table: string | undefined;
+    }
+  | {
+      readonly kind: 'mysql';
+      readonly pool: OwnPool<Pick<MysqlClient, 'query'>>;
+      readonly table: string | undefined;
+    }
   | { readonly kind: 'mongodb'; readonly collection: Collection }
   | { readonly kind: 'dynamodb'; readonly client: object; readonly table: string }
   | {
@@ -100,13 +126,13 @@ export type ServerAccess =
   | { readonly kind: 'file'; readonly directory: string }
   | { readonly kind: 'quorum'; readonly members: readonly LoadedStore[] };
 
-/** For a store without a client of its own. */
-export function permanent(connection: Connection, close?: () => unknown): Driver {
+/** For a store that is never replaced: it has no connections, or a pool that replaces them one by one. */
+export function permanent(connection: Connection, close = () => connection.pool?.close()): Driver {
   return {
     template: connection.store,
     async connect({ atClose }) {
-      if (close) atClose(close);
-      return { ...connection, isPermanent: true };
+      atClose(close);
+      return connection;
     },
   };
 }

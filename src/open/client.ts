@@ -25,7 +25,7 @@ interface Clients {
   '@aws-sdk/client-dynamodb': unknown;
   'memcache-client': typeof import('memcache-client');
   mongodb: typeof import('mongodb');
-  mysql2: typeof import('mysql2/promise');
+  mysql2: typeof import('mysql2');
   pg: typeof import('pg');
   redis: typeof import('redis');
 }
@@ -50,7 +50,7 @@ export async function loadClient(name: ClientName): Promise<unknown> {
       case 'mongodb':
         return await import('mongodb');
       case 'mysql2':
-        return await import('mysql2/promise');
+        return await import('mysql2');
       case 'pg': {
         // Older versions have no named exports.
         const pg = await import('pg');
@@ -64,7 +64,7 @@ export async function loadClient(name: ClientName): Promise<unknown> {
     const [reason = ''] = reasonOf(error).split('\n');
     // Every runtime quotes the module that it could not find, before it names the importing file.
     const [, missing = name] = /['"]([^'"]+)['"]/.exec(reason) ?? [];
-    if (missing === name || missing === `${name}/promise`) throw new MissingClient(name, error);
+    if (missing === name) throw new MissingClient(name, error);
     throw new UnusableStore(`the package ${name} is installed, but cannot be loaded: ${reason}`, {
       cause: error,
     });

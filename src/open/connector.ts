@@ -1,9 +1,12 @@
 /**
- * Decides which client gets a request, in the same way for every kind of server.
+ * Decides which client gets a request. Stores with a pool keep their first client, since the pool replaces single
+ * connections. For Redis, Memcached and MongoDB, these rules apply:
  *
- * The first request creates a client. A later request replaces it if it has lost its connection, has failed, or has been
- * silent for a long time. A new client reads the certificate files, resolves the host names and finds the nodes of a
- * cluster anew. The old one is closed only after the new one has connected, and after its own requests have ended.
+ * 1. After a failure or a long silence, requests wait while the client is pinged. If it answers, it stays.
+ * 2. If it does not answer soon, a new client is created beside it. That reads the certificate files, resolves the host
+ *    names and finds the nodes of a cluster anew.
+ * 3. The new client takes over only if it answers first.
+ * 4. While the server fails, there is about one new client a second.
  */
 import { clock, pause } from '../base/clock.js';
 import { outsideCallers } from '../base/context.js';
@@ -11,19 +14,20 @@ import { reasonOf } from '../base/errors.js';
 import { growingPauses } from '../base/pauses.js';
 import { within } from '../base/time-limit.js';
 import type { LockStore } from '../index.js';
+import { connectTimeoutFor, graceOf } from '../stores/shared/pool/connection.js';
 import type { ClientContext, Connection, Driver } from './backend.js';
 import { UnusableStore } from './client.js';
+import { Health } from './health.js';
 import { OwnClient } from './own-client.js';
 
-/** However short `timeout` is, connecting may take this many milliseconds. Later requests then find the connection. */
-const shortestConnectTimeout = 5_000;
-
-/** A client that is still connected is replaced at most this often, in milliseconds: its server may fail every request. */
-const replacementPause = 1_000;
+/** The pauses between new clients, in milliseconds. The old client may be trying to connect, too. */
+const newPauses = () => growingPauses(50, 1_000);
 
 interface Connected {
   readonly client: OwnClient;
   readonly connection: Connection;
+  /** Undefined if the client is never replaced. */
+  readonly health: Health | undefined;
 }
 
 export class Connector {
@@ -38,17 +42,20 @@ export class Connector {
   readonly #lent = new Set<OwnClient>();
   #current: Connected | undefined;
   #connecting: Promise<Connected> | undefined;
-  /** What requests wait for while there is no client that they can use. */
-  #next: Promise<Connected> | undefined;
-  #nextReplacement = -Infinity;
+  /** What requests wait for while the current client is doubtful, and the lock that it is asked about. */
+  #check: { readonly lock: string; readonly result: Promise<Connected> } | undefined;
+  /** Undefined while the server answers. */
+  #pauses: ReturnType<typeof newPauses> | undefined;
+  /** By the monotonic clock, as is the time of the failure. */
+  #nextClientAt = -Infinity;
   #failure: { readonly cause: unknown; readonly at: number } | undefined;
   #isClosed = false;
 
   /** @param onReplaced is called with the store over each client but the first. */
   constructor(driver: Driver, onReplaced: (store: LockStore) => void) {
-    this.timeout = driver.template.timeout ?? shortestConnectTimeout;
+    this.timeout = driver.template.timeout ?? 5_000;
     this.#driver = driver;
-    this.#timeLimit = driver.connectTimeout ?? Math.max(this.timeout, shortestConnectTimeout);
+    this.#timeLimit = connectTimeoutFor(this.timeout);
     this.#onReplaced = onReplaced;
   }
 
@@ -63,27 +70,28 @@ export class Connector {
     return isRecent ? reasonOf(failure.cause) : undefined;
   }
 
-  /** @throws UnusableStore if no client can connect, and what the request throws. */
-  async send<T>(request: (store: LockStore) => Promise<T>): Promise<T> {
-    const { client, connection } = this.#usable() ?? (await this.#obtain());
+  /** @throws UnusableStore if no client can connect, and what the request or a ping throws. */
+  async send<T>(lock: string, request: (store: LockStore) => Promise<T>): Promise<T> {
+    const { connection, health } = this.#usable() ?? (await this.#obtain(lock));
     this.#assertOpen();
-    if (connection.isPermanent) return request(connection.store);
-    const answer = await client.send(connection, this.timeout, request);
-    if (!connection.isSharded) this.#failure = undefined;
+    if (!health) return request(connection.store);
+    const answer = await health.send(lock, this.timeout, () => request(connection.store));
+    if (!health.probe.pingNodes) this.#failure = this.#pauses = undefined;
     return answer;
   }
 
-  /** The connection for work that says nothing about its health, such as a watch. @throws UnusableStore. */
-  async connect(): Promise<Connection> {
-    const { connection } = this.#usable() ?? (await this.#obtain());
+  /** The connection for work that says nothing about its health, such as a watch. @throws as `send` does. */
+  async connect(lock: string): Promise<Connection> {
+    const { connection } = this.#usable() ?? (await this.#obtain(lock));
     this.#assertOpen();
     return connection;
   }
 
-  /** The same as {@link connect}, but the client stays open even if it is replaced. */
+  /** The current connection, whose client stays open even if it is replaced. @throws UnusableStore. */
   async lend(): Promise<Connection> {
-    const { client, connection } = this.#current ?? (await this.#obtain());
+    const { client, connection } = this.#current ?? (await this.#connect());
     this.#lent.add(client);
+    await connection.pool?.connect().catch((error) => Promise.reject(unusable(error)));
     return connection;
   }
 
@@ -93,65 +101,75 @@ export class Connector {
     return Promise.all([...this.#clients].map((client) => client.close()));
   }
 
-  /** The current client, unless it is time for a new one. */
   #usable(): Connected | undefined {
     this.#assertOpen();
-    const current = this.#current;
-    if (!current || this.#next) return undefined;
-    if (current.connection.isPermanent) return current;
-    if (isLost(current)) return undefined;
-    const mayReplace = !this.#connecting && clock.monotonic() >= this.#nextReplacement;
-    return mayReplace && current.client.isDoubtful ? undefined : current;
+    return this.#current?.health?.isUsable === false ? undefined : this.#current;
   }
 
-  #obtain(): Promise<Connected> {
+  async #obtain(lock: string): Promise<Connected> {
     const old = this.#current;
-    const obtain = () => {
-      if (!old) return this.#connect();
-      return isLost(old) ? this.#reconnect(old) : this.#replace(old);
-    };
-    this.#next ??= outsideCallers(obtain).finally(() => {
-      this.#next = undefined;
-    });
-    return this.#next;
+    if (!old?.health) return this.#connect();
+    const { health } = old;
+    this.#check ??= this.#beginCheck(old, health, health.suspect ?? lock);
+    const { result, lock: asked } = this.#check;
+    if (!health.probe.pingNodes) return result;
+    // In a cluster, a node that has failed must not hold up the locks on other nodes.
+    if (lock !== asked && !health.isSilent) return old;
+    return within(this.timeout / 2, 'no answer', result).catch(() => old);
   }
 
-  /** Keeps trying for one `timeout`, so that requests outlast a quick restart of the server. */
-  async #reconnect(old: Connected): Promise<Connected> {
-    const end = clock.monotonic() + this.timeout;
-    const pauses = growingPauses(50, 500);
-    for (;;) {
-      try {
-        return await this.#connect();
-      } catch (error) {
-        if (!isLost(old)) return old;
-        if (this.#isClosed || clock.monotonic() >= end) throw error;
-      }
-      await pause(pauses.next().value);
-    }
+  #beginCheck(old: Connected, health: Health, lock: string) {
+    const kept = health.usable().then(() => this.#current ?? old);
+    const found = outsideCallers(() => this.#search(old, health, lock));
+    const result = Promise.race([kept, found]).finally(() => {
+      this.#check = undefined;
+    });
+    result.catch(() => health.probe.pingNodes && health.tolerate());
+    return { lock, result };
   }
 
   /**
-   * The old client may still work, and the server may refuse another one or keep it waiting. After half of their
-   * `timeout`, requests therefore go to the old client.
+   * Pings the old client, and tries new ones, until one of them answers. It goes on for one `timeout` if the old client
+   * may still answer, or is reconnecting: so requests outlast a quick restart of Redis.
    */
-  #replace(old: Connected): Promise<Connected> {
-    this.#nextReplacement = clock.monotonic() + replacementPause;
-    return within(this.timeout / 2, 'not replaced', this.#connect()).catch(() => {
-      old.client.trust();
-      return old;
-    });
+  async #search(old: Connected, health: Health, lock: string): Promise<Connected> {
+    const end = clock.monotonic() + this.timeout;
+    let isAsked = false;
+    let refusal: unknown;
+    const ask = async () => {
+      isAsked = true;
+      refusal = await health.ping(lock).catch((error) => error);
+      isAsked = false;
+    };
+    for (;;) {
+      if (!isAsked) await within(graceOf(this.timeout), 'no answer', ask()).catch(() => {});
+      if (health.isSound || this.#current !== old) return this.#current ?? old;
+      try {
+        return await this.#connect(lock);
+      } catch (error) {
+        if (health.isUsable) return old;
+        // The error of the old client is the one that requests would have got.
+        if (!isAsked && !health.probe.isOffline?.()) throw refusal ?? error;
+        if (this.#isClosed || clock.monotonic() >= end) throw error;
+      }
+    }
   }
 
-  #connect(): Promise<Connected> {
-    this.#connecting ??= this.#createClient().finally(() => {
+  /** @param lock what the new client is asked about, if there is an old one. */
+  #connect(lock?: string): Promise<Connected> {
+    this.#connecting ??= outsideCallers(() => this.#createClient(lock)).finally(() => {
       this.#connecting = undefined;
     });
     return this.#connecting;
   }
 
-  async #createClient(): Promise<Connected> {
+  async #createClient(lock?: string): Promise<Connected> {
+    const old = this.#current;
+    if (this.#pauses) await pause(this.#nextClientAt - clock.monotonic());
+    if (old?.health?.isSound) return old;
     this.#assertOpen();
+    this.#pauses ??= newPauses();
+    this.#nextClientAt = clock.monotonic() + this.#pauses.next().value;
     const client = new OwnClient();
     this.#clients.add(client);
     let reported: unknown;
@@ -161,35 +179,53 @@ export class Connector {
       reported = cause;
       this.#failure = { cause, at: clock.monotonic() };
     };
-    const context: ClientContext = {
-      timeLimit: this.#timeLimit,
-      isFirst: !this.#current,
-      atClose: (close) => client.atClose(close),
-      failed,
-      lost(cause) {
-        failed(cause);
-        client.doubt();
-      },
-    };
     try {
-      const connecting = this.#driver.connect(context);
-      const connection = await within(this.#timeLimit, 'not connected', connecting);
-      client.trust();
-      return this.#adopt({ client, connection });
+      const connecting = this.#open(client, failed, lock);
+      return this.#adopt(await within(this.#timeLimit, 'not connected', connecting));
     } catch (error) {
-      const failure = unusable(error, reported ?? error);
+      const failure = unusable(error, reported);
       failed(reported ?? error);
       this.#discard(client);
       throw failure;
     }
   }
 
+  async #open(
+    client: OwnClient,
+    failed: ClientContext['failed'],
+    lock?: string,
+  ): Promise<Connected> {
+    let health: Health | undefined;
+    const connection = await this.#driver.connect({
+      timeLimit: this.#timeLimit,
+      isFirst: !this.#current,
+      atClose: (close) => client.atClose(close),
+      failed,
+      lost(cause) {
+        failed(cause);
+        health?.doubt();
+      },
+    });
+    health = connection.probe && new Health(connection.probe);
+    if (lock === undefined) return { client, connection, health };
+    await health?.ping(lock).catch((error) => {
+      // An error from the server is better than no answer, but no reason to give up a client that answers.
+      if (!health?.probe.isAnswer(error) || this.#current?.health?.isUsable) throw error;
+    });
+    return { client, connection, health };
+  }
+
+  /** Returns the client that stays. The other one is closed after its requests have ended. */
   #adopt(next: Connected): Connected {
     const old = this.#current;
+    if (old?.health?.isSound) {
+      this.#discard(next.client);
+      return old;
+    }
     this.#current = next;
     if (!old) return next;
     this.#onReplaced(next.connection.store);
-    void old.client.unused(this.timeout).then(() => {
+    void old.health?.unused(this.timeout).then(() => {
       if (!this.#lent.has(old.client)) this.#discard(old.client);
     });
     return next;
@@ -206,12 +242,8 @@ export class Connector {
   }
 }
 
-function isLost({ connection }: Connected): boolean {
-  return connection.store.connected === false;
-}
-
 /** @param cause what the client has reported as an event, which often says more than the error. */
-function unusable(error: unknown, cause: unknown): UnusableStore {
+function unusable(error: unknown, cause: unknown = error): UnusableStore {
   if (error instanceof UnusableStore) return error;
   const reasons = new Set([reasonOf(error), reasonOf(cause)]);
   return new UnusableStore([...reasons].join(': '), { cause });

@@ -57,20 +57,22 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
   }
 
   get maxAttemptsInFlight(): number | undefined {
-    const { store = this.#driver.template, roomToGrow } = this.#connector.connection ?? {};
-    const attempts = store.maxAttemptsInFlight;
-    return attempts && attempts + (roomToGrow?.() ?? 0);
+    return (this.#connector.connection?.store ?? this.#driver.template).maxAttemptsInFlight;
   }
 
   get connected(): boolean | undefined {
     const { connection } = this.#connector;
-    return connection && !this.#isClosed ? connection.store.connected : false;
+    const isOpen = connection && !this.#isClosed && connection.pool?.isConnected !== false;
+    return isOpen ? connection.store.connected : false;
   }
 
   get obstacle(): string | undefined {
     const { lastFailure, connection } = this.#connector;
-    if (lastFailure === undefined) return connection?.store.obstacle;
-    return redacted(this.#advised(lastConnectionError + lastFailure), this.#secrets);
+    const obstacle =
+      lastFailure === undefined
+        ? (connection?.store.obstacle ?? connection?.pool?.obstacle)
+        : lastConnectionError + lastFailure;
+    return obstacle && redacted(this.#advised(obstacle), this.#secrets);
   }
 
   /** Connects, unless it has already. @throws UnusableStore. */
@@ -107,9 +109,11 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
 
   /** Returns undefined if the store does not have the method. */
   #forward<Name extends Method>(name: Name): LockStore[Name] {
-    const send = async (...request: unknown[]) => {
+    const send = async (...request: [lock: string, ...unknown[]]) => {
       const answer = await this.#connector
-        .send((store) => Reflect.apply(store[name] as () => Promise<unknown>, store, request))
+        .send(request[0], (store) =>
+          Reflect.apply(store[name] as () => Promise<unknown>, store, request),
+        )
         .catch(this.#rethrow);
       this.#hasAnswered = true;
       return answer;
@@ -119,12 +123,14 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
 
   /** The statement goes through the application's client, so it neither waits for ours nor says anything about it. */
   async #record(request: unknown[]): Promise<boolean> {
-    const { store } = this.#connector.connection ?? (await this.#connector.connect());
+    const { store } = this.#connector.connection ?? (await this.#connector.lend());
     return Reflect.apply(store.record as () => Promise<boolean>, store, request);
   }
 
   async #watch(name: string, wake: (news?: News) => void): Promise<AsyncDisposable> {
-    const { store } = await this.#connector.connect();
+    const { store, pool } = await this.#connector.connect(name);
+    // The connection for notifications takes over the settings of the pool's last login.
+    if (pool && !pool.isConnected) await pool.connect();
     return this.#watches.add(store, name, wake);
   }
 

@@ -1,6 +1,6 @@
 /** The options of `openStore`. */
 import type { WithDurations } from '../base/duration.js';
-import type { KeyedStoreOptions } from '../stores/shared/options.js';
+import { type KeyedStoreOptions, readOptions } from '../stores/shared/options.js';
 import { UsageError } from './errors.js';
 
 /** Options of `openStore`. Only Redis, Memcached, PostgreSQL and etcd take a `prefix`. */
@@ -12,6 +12,11 @@ export interface OpenStoreOptions extends WithDurations<KeyedStoreOptions> {
    * Default: 10.
    */
   maxConnections?: number | undefined;
+}
+
+/** The store's time limit in milliseconds, for a pool that is created before its store. @throws TypeError or RangeError. */
+export function timeoutOf({ timeout }: OpenStoreOptions): number {
+  return readOptions('openStore', { timeout }).timeout;
 }
 
 /** @param instead what keeps the locks of two applications apart in this store. */

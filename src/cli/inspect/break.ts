@@ -9,6 +9,7 @@ import { shown } from '../../base/shown.js';
 import { within } from '../../base/time-limit.js';
 import type { LockStore } from '../../index.js';
 import {
+  answerTime,
   brokenToken,
   type Holder,
   hashOf,
@@ -22,7 +23,6 @@ import type { Inspection } from './arguments.js';
 import {
   aboutForeignKey,
   aboutTransaction,
-  answerTime,
   isBroken,
   isDone,
   periodStateOf,

@@ -9,7 +9,7 @@ import { exitCodes } from '../exit-status.js';
 import { Messages } from '../output/messages.js';
 import { muteClients } from '../output/mute.js';
 import { print } from '../output/print.js';
-import { storeNamedBy } from '../store.js';
+import { sayGoodbye, storeNamedBy } from '../store.js';
 import type { Inspection } from './arguments.js';
 import { breakLock } from './break.js';
 import { inspectorOf } from './inspector.js';
@@ -40,6 +40,7 @@ export async function inspect(inspection: Inspection): Promise<number> {
       await print(await status(survey, store, inspection), stdout);
     else exitCode = await breakLock({ store, inspector, survey, messages }, inspection);
     for (const note of survey.notes) messages.write('info', note);
+    await sayGoodbye(store);
     return exitCode;
   } catch (error) {
     const isInvalid = !store && (error instanceof TypeError || error instanceof RangeError);

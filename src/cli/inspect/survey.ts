@@ -5,6 +5,7 @@ import { doneToken, partsOf, periodLock, periodsOf, recordLock } from '../../bas
 import { shown } from '../../base/shown.js';
 import { within } from '../../base/time-limit.js';
 import {
+  answerTime,
   brokenToken,
   type Holder,
   type Inspector,
@@ -13,8 +14,6 @@ import {
   type Transaction,
 } from '../../stores/shared/inspect.js';
 
-/** How long one request may take, in milliseconds. */
-export const answerTime = 10_000;
 /** Where a list is cut. */
 const mostLocks = 10_000;
 /** A transaction counts as open if it is seen twice, so many milliseconds apart. Each renewal is one, too. */

@@ -1,9 +1,14 @@
 /** DynamoDB: a table in a region of AWS. */
+
 import type { DynamoClient } from '../../stores/dynamodb/index.js';
-import type { Backend } from '../backend.js';
+import { oneSocket, reportingClose } from '../../stores/shared/pool/agent.js';
+import { connectTimeoutFor, type PooledConnection } from '../../stores/shared/pool/connection.js';
+import { Pool } from '../../stores/shared/pool/index.js';
+import { generousSizes } from '../../stores/shared/pool/settings.js';
+import { type Backend, permanent } from '../backend.js';
 import { loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
-import { refusePrefix } from '../options.js';
+import { refusePrefix, timeoutOf } from '../options.js';
 import type { Scheme } from '../url.js';
 
 const scheme: Scheme = {
@@ -17,21 +22,25 @@ const scheme: Scheme = {
 
 const sdk = '@aws-sdk/client-dynamodb';
 
+/** Sends the HTTP requests of a client. */
+interface Handler {
+  handle(request: unknown, options?: { readonly abortSignal?: AbortSignal }): Promise<unknown>;
+}
+
+type Client = DynamoClient & {
+  readonly config: { readonly requestHandler: Handler; readonly credentials: unknown };
+  getItem(input: object): Promise<unknown>;
+  destroy(): void;
+};
+
 interface Sdk {
-  readonly DynamoDB: new (
-    config: object,
-  ) => DynamoClient & {
-    readonly config: { readonly requestHandler: { readonly handle?: unknown } };
-    destroy(): void;
-  };
+  readonly DynamoDB: new (config: object) => Client;
 }
 
 export const dynamodb: Backend = {
   schemes: [scheme],
-  async load(
-    { hosts: [region], path: table, credentials, parameters },
-    { prefix, ttl, timeout, owner },
-  ) {
+  async load({ hosts: [region], path: table, credentials, parameters }, options) {
+    const { prefix, ttl, owner } = options;
     if (credentials.username || credentials.password) {
       throw new UsageError(
         'a dynamodb:// URL holds no credentials: dlock finds them where the AWS CLI does, such as in AWS_PROFILE',
@@ -40,20 +49,63 @@ export const dynamodb: Backend = {
     refusePrefix(prefix, 'DynamoDB', 'table');
     const { DynamoStore } = await import('../../stores/dynamodb/index.js');
     const { DynamoDB } = (await loadClient(sdk)) as Sdk;
-    const createClient = (requestHandler: object) =>
-      new DynamoDB({ region: region?.host, endpoint: parameters.endpoint, requestHandler });
-    const storeOver = (client: DynamoClient) =>
-      new DynamoStore(client, { table, ttl, timeout, owner });
-    const unused = createClient({});
+    const createClient = (config: object) =>
+      new DynamoDB({ region: region?.host, endpoint: parameters.endpoint, ...config });
     // Older versions take the options of the handler for a handler.
-    if (!unused.config.requestHandler.handle) throw tooOld(sdk, '3.521');
-    return {
-      template: storeOver(unused),
-      async connect({ timeLimit, atClose }) {
-        const client = createClient({ connectionTimeout: timeLimit });
-        atClose(() => client.destroy());
-        return { store: storeOver(client), server: { kind: 'dynamodb', client, table } };
-      },
-    };
+    if (!createClient({ requestHandler: {} }).config.requestHandler.handle)
+      throw tooOld(sdk, '3.521');
+    const timeout = timeoutOf(options);
+    const settings = { ...generousSizes, timeout, connectTimeout: connectTimeoutFor(timeout) };
+    // With the store's cache of credentials, since their source may be down.
+    const createPinger = (requestHandler: object) =>
+      createClient({ requestHandler, credentials: client.config.credentials, maxAttempts: 1 });
+    const pool = new Pool(() => new DynamoConnection(createPinger, table), settings);
+    const client: Client = createClient({ requestHandler: handlerOver(pool) });
+    const store = new DynamoStore(client, { table, ttl, timeout, owner });
+    return permanent({ store, pool, server: { kind: 'dynamodb', client, table } });
   },
 };
+
+/** One socket. It has a client of its own, which signs its pings. */
+class DynamoConnection implements PooledConnection {
+  readonly #createClient: (requestHandler: object) => Client;
+  readonly #table: string;
+  #client!: Client;
+
+  constructor(createClient: (requestHandler: object) => Client, table: string) {
+    this.#createClient = createClient;
+    this.#table = table;
+  }
+
+  get handler(): Handler {
+    return this.#client.config.requestHandler;
+  }
+
+  /** Imports HTTP only now, since every other store would have to load it too. */
+  async open(onClosed: () => void): Promise<void> {
+    const modules = await Promise.all([import('node:http'), import('node:https')]);
+    const [httpAgent, httpsAgent] = modules.map(({ Agent }) =>
+      reportingClose(new Agent(oneSocket), onClosed),
+    );
+    this.#client = this.#createClient({ httpAgent, httpsAgent });
+  }
+
+  /** Reads an item that need not exist. Any answer will do: the next request reports an error itself. */
+  async ping(): Promise<void> {
+    const input = { TableName: this.#table, Key: { name: { S: 'ping' } } };
+    await this.#client.getItem(input).catch((error) => {
+      if (!Object(error).$metadata?.httpStatusCode) throw error;
+    });
+  }
+
+  destroy(): void {
+    this.#client?.destroy();
+  }
+}
+
+function handlerOver(pool: Pool<DynamoConnection>): Handler {
+  return {
+    handle: (request, options) =>
+      pool.use(({ handler }) => handler.handle(request, options), undefined, options?.abortSignal),
+  };
+}

@@ -1,6 +1,6 @@
 /** Memcached. */
 
-import type { Backend } from '../backend.js';
+import { type Backend, pingByExtension } from '../backend.js';
 import { loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
 import type { Scheme } from '../url.js';
@@ -31,11 +31,19 @@ export const memcached: Backend = {
         const limits = { connectTimeout: timeLimit, cmdTimeout: timeLimit };
         const client = new MemcacheClient({ server: { server }, ...limits });
         atClose(() => client.shutdown());
-        return { store: storeOver(client), server: { kind: 'memcached', client, address } };
+        const store = storeOver(client);
+        const probe = { ping: pingByExtension(store), isAnswer };
+        return { store, probe, server: { kind: 'memcached', client, address } };
       },
     };
   },
 };
+
+/** The client keeps the words of an answer. A server that is full answers so, and hangs up. */
+function isAnswer(error: unknown): boolean {
+  const { cmdTokens, message } = Object(error);
+  return cmdTokens !== undefined && !/Too many open connections/.test(message);
+}
 
 /**
  * Looks like the string `host:port` to the client. The client splits it at every colon, which would break an IPv6

@@ -2,12 +2,16 @@
 
 import type { MongoClient } from 'mongodb';
 import { reasonOf } from '../../base/errors.js';
+import { within } from '../../base/time-limit.js';
+import type { News } from '../../index.js';
+import { graceOf } from '../../stores/shared/pool/connection.js';
 import type { Backend } from '../backend.js';
 import { loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
 import { hostsAndPorts } from '../hosts.js';
 import { refusePrefix } from '../options.js';
 import type { Scheme, StoreUrl } from '../url.js';
+import { MongoLocks } from './mongodb-locks.js';
 
 const plain: Scheme = {
   names: ['mongodb'],
@@ -50,16 +54,27 @@ export const mongodb: Backend = {
         throw new UsageError(`the URL of MongoDB is invalid: ${reasonOf(error)} (${given})`);
       }
     };
-    const locksOf = (client: MongoClient) => client.db(url.path || 'test').collection(collection);
+    const databaseOf = (client: MongoClient) => client.db(url.path || 'test');
+    const options = { ttl, timeout, owner };
     const storeOver = (client: MongoClient) =>
-      new MongoStore(locksOf(client), { ttl, timeout, owner });
+      new MongoStore(databaseOf(client).collection(collection), options);
+    const unused = createClient();
+    const template = storeOver(unused);
     return {
-      template: storeOver(createClient()),
+      template,
       async connect({ timeLimit, isFirst, atClose, failed, lost }) {
-        // The driver's own limit for a new connection is 30 seconds.
-        const connectTimeoutMS = Math.max(timeLimit, 30_000);
-        const client = createClient({ serverSelectionTimeoutMS: timeLimit, connectTimeoutMS });
-        atClose(() => client.close());
+        const client = createClient({
+          serverSelectionTimeoutMS: timeLimit,
+          connectTimeoutMS: timeLimit,
+          // While there is no primary, the driver connects to each server this often. Its default is twice a second.
+          minHeartbeatFrequencyMS: 1_000,
+          // Newer drivers would try each refused connection three times.
+          ...('maxAdaptiveRetries' in unused.options && { maxAdaptiveRetries: 0 }),
+        });
+        const database = databaseOf(client);
+        const direct = database.collection(collection);
+        const locks = new MongoLocks(database, direct, template.timeout, timeLimit);
+        atClose(() => Promise.all([locks.close(), close(client, graceOf(template.timeout))]));
         client.on('serverHeartbeatFailed', ({ failure }) => failed(failure));
         client.on('topologyDescriptionChanged', ({ newDescription }) => {
           // The driver would look for a primary for a whole timeout, with the certificates that it has read before.
@@ -68,9 +83,14 @@ export const mongodb: Backend = {
           if (cause && !servers.some(({ isWritable }) => isWritable)) lost(cause);
         });
         await client.connect();
-        const locks = locksOf(client);
-        if (createTable && isFirst) await locks.createIndexes(indexes()).catch(unlessHarmless);
-        return { store: storeOver(client), server: { kind: 'mongodb', collection: locks } };
+        if (createTable && isFirst) await direct.createIndexes(indexes()).catch(unlessHarmless);
+        const store = new (class extends MongoStore {
+          override async watch(name: string, wake: (news?: News) => void) {
+            await locks.openSpare();
+            return super.watch(name, wake);
+          }
+        })(locks, options);
+        return { store, probe: locks, server: { kind: 'mongodb', collection: direct } };
       },
       transactionOf(session) {
         // The driver accepts a session only from the client that started it.
@@ -81,6 +101,25 @@ export const mongodb: Backend = {
     };
   },
 };
+
+/** Undocumented: the connections of a client. */
+interface Topology {
+  closeCheckedOutConnections?(): void;
+  close(options: { force: boolean }): unknown;
+}
+
+/**
+ * The driver first asks the server to end its sessions, and would wait for a silent one for a minute.
+ *
+ * @param patience after how many milliseconds the connections are closed anyway. The server ends idle sessions itself.
+ */
+async function close(client: MongoClient, patience: number): Promise<void> {
+  const { topology } = client as { topology?: Topology };
+  await within(patience, 'not closed', client.close()).catch(() => {
+    topology?.closeCheckedOutConnections?.();
+    topology?.close({ force: true });
+  });
+}
 
 /** The locks work without the index, which only deletes unused documents. A migration may have created it. */
 function unlessHarmless(error: unknown): void {

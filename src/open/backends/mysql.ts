@@ -1,15 +1,15 @@
 /** MySQL and MariaDB, through mysql2. */
-import { isIP, type Socket } from 'node:net';
-import type { Pool, PoolOptions, SslOptions } from 'mysql2/promise';
-import type { Backend } from '../backend.js';
+import { isIP } from 'node:net';
+import type { ConnectionOptions } from 'mysql2';
+import { type Backend, permanent } from '../backend.js';
 import { loadClient } from '../client.js';
 import { UsageError } from '../errors.js';
-import { refusePrefix } from '../options.js';
+import { refusePrefix, timeoutOf } from '../options.js';
 import { tlsFiles } from '../tls.js';
 import { checkChoices, type Scheme, type StoreUrl } from '../url.js';
 import { listedUser } from '../user.js';
-import { defaultMaxConnections, type PoolControl } from './pool-size.js';
-import { connectTimeoutOf, openDatabase } from './sql.js';
+import { MysqlConnection, type MysqlTls } from './mysql-connection.js';
+import { SqlPool } from './sql.js';
 
 const files = ['ssl-ca', 'ssl-cert', 'ssl-key'] as const;
 
@@ -34,83 +34,30 @@ const scheme: Scheme = {
   },
 };
 
-const noSuchTable = 1146;
-/** Too many connections: of the server, of any one user, or of this user. */
-const serverIsFull = [1040, 1203, 1226];
-const noTls = 'HANDSHAKE_NO_SSL_SUPPORT';
-
 export const mysql: Backend = {
   schemes: [scheme],
-  async load(url, settings) {
-    const { prefix, ttl, timeout, owner, maxConnections = defaultMaxConnections } = settings;
-    const { table, connect_timeout } = url.parameters;
-    const readTlsOptions = tlsOptionsOf(url);
-    const connectTimeout = connectTimeoutOf(connect_timeout);
+  async load(url, options) {
+    const { prefix, ttl, owner } = options;
+    const { table } = url.parameters;
+    const [readTls, timeout] = [tlsOf(url), timeoutOf(options)];
     refusePrefix(prefix, 'MySQL', 'table, with ?table=');
     const { MysqlStore, schema } = await import('../../stores/mysql/index.js');
-    const { createPool } = await loadClient('mysql2');
-    const config = { ...configOf(url), connectionLimit: maxConnections };
-    const create = (ssl?: SslOptions, timeLimits?: PoolOptions) => {
-      const pool = createPool({ ...config, ...timeLimits, ...(ssl && { ssl }) });
-      const store = new MysqlStore(pool, { table, ttl, timeout, owner });
-      const seconds = Math.ceil(store.timeout / 1_000);
-      // The store repeats a statement that has met a locked row, without occupying a connection meanwhile.
-      const limits = `SET innodb_lock_wait_timeout = 1, lock_wait_timeout = ${seconds}`;
-      pool.pool.on('connection', (connection) => {
-        // A proxy may refuse this. Abandoned statements then wait longer for a locked row.
-        connection.query(limits, () => {});
-        // Otherwise a closed pool keeps the process alive for as long as the server is silent.
-        (connection as { stream?: Socket }).stream?.unref();
-      });
-      return {
-        store,
-        server: { kind: 'mysql', pool, table } as const,
-        pool: controlOf(pool),
-        createTable: schema({ table, ifNotExists: true }),
-        isTableMissing: (error: unknown) => Object(error).errno === noSuchTable,
-        isTlsMismatch: (error: unknown) => Object(error).code === noTls,
-        run: (statement: string) => pool.query(statement),
-        ping: () => pool.query('SELECT 1'),
-        close: () => pool.end(),
-      };
+    const { createConnection } = await loadClient('mysql2');
+    const settings = {
+      createConnection,
+      address: url.address,
+      config: configOf(url),
+      readTls,
+      timeout,
     };
-    return {
-      template: create().store,
-      connectTimeout,
-      connect: async (context) =>
-        openDatabase(context, settings, readTlsOptions(), (ssl) =>
-          create(ssl, { connectTimeout: context.timeLimit }),
-        ),
-    };
+    const createTable = () => schema({ table, ifNotExists: true });
+    const pool = new SqlPool(() => new MysqlConnection(settings), createTable, url, options);
+    const store = new MysqlStore(pool, { table, ttl, timeout, owner });
+    return permanent({ store, pool, server: { kind: 'mysql', pool, table } });
   },
 };
 
-/** The pool with callbacks. Its lists of connections are undocumented. */
-type CorePool = Record<
-  `_${'allConnections' | 'freeConnections' | 'connectionQueue'}`,
-  unknown[]
-> & {
-  readonly config: { connectionLimit: number };
-};
-
-function controlOf(pool: Pool): PoolControl {
-  const core = pool.pool as unknown as CorePool;
-  return {
-    counts: () => ({
-      open: core._allConnections.length,
-      idle: core._freeConnections.length,
-      waiting: core._connectionQueue.length,
-    }),
-    resize(size) {
-      core.config.connectionLimit = size;
-    },
-    onUse: (listener) => pool.pool.on('acquire', listener),
-    take: () => pool.getConnection(),
-    isServerFull: (error) => serverIsFull.includes(Object(error).errno),
-  };
-}
-
-function configOf({ address, path: database, credentials }: StoreUrl): PoolOptions {
+function configOf({ address, path: database, credentials }: StoreUrl): ConnectionOptions {
   const { username: user = listedUser()?.username, password } = credentials;
   return {
     ...('path' in address ? { socketPath: address.path } : address),
@@ -139,12 +86,11 @@ function modeOf(parameters: StoreUrl['parameters']): string {
 }
 
 /**
- * Returns a function that reads the certificates, and returns the TLS options to try, in the order of `mysql`.
- * Undefined means without TLS.
+ * Returns a function that reads the certificates.
  *
  * @throws UsageError; the returned function throws an UnusableStore.
  */
-function tlsOptionsOf({ address, parameters }: StoreUrl): () => (SslOptions | undefined)[] {
+function tlsOf({ address, parameters }: StoreUrl): () => MysqlTls {
   const mode = modeOf(parameters);
   const read = tlsFiles(parameters, files);
   if (mode === 'VERIFY_IDENTITY' && 'host' in address && isIP(address.host)) {
@@ -152,14 +98,14 @@ function tlsOptionsOf({ address, parameters }: StoreUrl): () => (SslOptions | un
       'mysql2 cannot check the certificate of an IP address; write the name of the server in its URL, or ssl-mode=VERIFY_CA',
     );
   }
+  const isOptional = mode === 'PREFERRED';
   return () => {
-    if (mode === 'DISABLED') return [undefined];
-    const ssl = {
-      ...read(),
+    if (mode === 'DISABLED' || (isOptional && 'path' in address))
+      return { ssl: undefined, isOptional };
+    const checks = {
       rejectUnauthorized: mode.startsWith('VERIFY'),
       verifyIdentity: mode === 'VERIFY_IDENTITY',
-    } as SslOptions;
-    if (mode !== 'PREFERRED') return [ssl];
-    return 'path' in address ? [undefined] : [ssl, undefined];
+    };
+    return { ssl: { ...read(), ...checks }, isOptional };
   };
 }

@@ -1,18 +1,17 @@
 /** PostgreSQL, through pg. */
 
 import { isIPv6 } from 'node:net';
-import type { Pool, PoolConfig } from 'pg';
-import { longestTimer } from '../../base/clock.js';
-import { reasonOf } from '../../base/errors.js';
-import type { Backend, ClientContext } from '../backend.js';
+import { type Backend, permanent } from '../backend.js';
 import { loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
+import { timeoutOf } from '../options.js';
 import type { Scheme, StoreUrl } from '../url.js';
 import { listedUser } from '../user.js';
 import { withChannelBinding } from './channel-binding.js';
-import { defaultMaxConnections, type PoolControl } from './pool-size.js';
-import { type Ssl, tlsOptionsOf, withVariables } from './postgres-settings.js';
-import { connectTimeoutOf, openDatabase } from './sql.js';
+import { PostgresConnection } from './postgres-connection.js';
+import { type LoginSettings, PostgresLogin } from './postgres-login.js';
+import { tlsOptionsOf, withVariables } from './postgres-settings.js';
+import { SqlPool } from './sql.js';
 
 /** Knows the parameters of psql, and those that hosting providers and other clients add to a `DATABASE_URL`. */
 const scheme: Scheme = {
@@ -49,86 +48,30 @@ const scheme: Scheme = {
   },
 };
 
-/** The key of the advisory lock under which processes create the table: an arbitrary number. */
-const createTableLock = 7_210_563_984_127;
-
-const noSuchTable = '42P01';
-/** No line of `pg_hba.conf` allows this connection. Such a line can require TLS, or forbid it. */
-const notAllowed = '28000';
-/** The second is the code of PgBouncer. */
-const serverIsFull = ['53300', '08P01'];
-
 export const postgres: Backend = {
   schemes: [scheme],
-  async load(given, settings) {
-    const { prefix, ttl, timeout, owner, maxConnections = defaultMaxConnections } = settings;
+  async load(given, options) {
+    const { prefix, ttl, owner } = options;
     const url = withVariables(given);
-    const { connect_timeout, channel_binding, options } = url.parameters;
-    const readTlsOptions = tlsOptionsOf(url);
-    const connectTimeout = connectTimeoutOf(connect_timeout);
-    const table = tableOf(url.parameters);
+    const { parameters } = url;
+    const [readTls, timeout, table] = [tlsOptionsOf(url), timeoutOf(options), tableOf(parameters)];
     const { PostgresStore, schema } = await import('../../stores/postgres/index.js');
     const { Pool, Client } = await loadClient('pg');
-    const config = {
-      ...configOf(url),
-      max: maxConnections,
-      ...(channel_binding === 'require' && { Client: withChannelBinding(Client) }),
-    };
-    const create = (ssl: Ssl, limits?: PoolConfig) => {
-      const pool = new Pool({ ...config, ...limits, ssl });
-      // Pools of pg 7 lack this option. On current versions of Node.js, they never connect.
-      if (!pool.options.maxUses) throw tooOld('pg', '8.0.3');
-      // Errors of idle connections. The pool replaces such a connection by itself.
-      pool.on('error', () => {});
-      return {
-        store: new PostgresStore(pool, { prefix, ttl, timeout, owner, table }),
-        server: { kind: 'postgres', pool, table } as const,
-        pool: controlOf(pool),
-        createTable: schema({ table, ifNotExists: true }),
-        isTableMissing: (error: unknown) => Object(error).code === noSuchTable,
-        isTlsMismatch: (error: unknown) =>
-          Object(error).code === notAllowed || /does not support SSL/.test(reasonOf(error)),
-        // Both statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail.
-        run: (statement: string) =>
-          pool.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${statement}`),
-        ping: () => pool.query('SELECT 1'),
-        close: () => pool.end(),
-      };
-    };
-    const template = create(false).store;
-    const open = (context: ClientContext, limits?: PoolConfig) =>
-      openDatabase(context, settings, readTlsOptions(), (ssl) =>
-        // Later than our own limit: pg's error would blame a busy pool for a server that is silent.
-        create(ssl, {
-          ...limits,
-          connectionTimeoutMillis: Math.min(context.timeLimit + 1_000, longestTimer),
-        }),
-      );
-    const limits = options?.includes('lock_timeout') ? {} : { lock_timeout: template.timeout };
-    const connect = (context: ClientContext) =>
-      open(context, limits).catch((error) => {
-        // Poolers such as PgBouncer refuse this setting.
-        if (reasonOf(error).includes('lock_timeout')) return open(context);
-        throw error;
-      });
-    return { template, connectTimeout, connect };
+    // Pools of pg 7 lack this option. On current versions of Node.js, its clients never connect.
+    if (!new Pool().options.maxUses) throw tooOld('pg', '8.0.3');
+    const login = new PostgresLogin({
+      Client: parameters.channel_binding === 'require' ? withChannelBinding(Client) : Client,
+      config: configOf(url),
+      readTls,
+      lockTimeout: parameters.options?.includes('lock_timeout') ? undefined : timeout,
+    });
+    const createTable = () => schema({ table, ifNotExists: true });
+    const pool = new SqlPool(() => new PostgresConnection(login), createTable, url, options);
+    const listener = () => login.createClient();
+    const store = new PostgresStore(pool, { prefix, ttl, timeout, owner, table, listener });
+    return permanent({ store, pool, server: { kind: 'postgres', pool, table } });
   },
 };
-
-function controlOf(pool: Pool): PoolControl {
-  return {
-    counts: () => ({ open: pool.totalCount, idle: pool.idleCount, waiting: pool.waitingCount }),
-    resize(size) {
-      pool.options.max = size;
-    },
-    onUse: (listener) => pool.on('acquire', listener),
-    async take() {
-      const client = await pool.connect();
-      return { release: () => client.release(), destroy: () => client.release(true) };
-    },
-    isServerFull: (error) => serverIsFull.includes(Object(error).code),
-  };
-}
 
 /** `schema` is a parameter of Prisma, which keeps its tables there. */
 function tableOf({ table, schema }: StoreUrl['parameters']): string | undefined {
@@ -136,7 +79,13 @@ function tableOf({ table, schema }: StoreUrl['parameters']): string | undefined 
   return isInSchema ? `${schema}.${table ?? 'dlock_locks'}` : table;
 }
 
-function configOf({ address, hosts, path, credentials, parameters }: StoreUrl): PoolConfig {
+function configOf({
+  address,
+  hosts,
+  path,
+  credentials,
+  parameters,
+}: StoreUrl): LoginSettings['config'] {
   const { port, application_name, options } = parameters;
   return {
     host: 'path' in address ? address.path : address.host,
@@ -146,7 +95,5 @@ function configOf({ address, hosts, path, credentials, parameters }: StoreUrl): 
     ...(path && { database: path }),
     application_name,
     options,
-    // Otherwise a closed pool keeps the process alive for as long as the server is silent.
-    allowExitOnIdle: true,
   };
 }

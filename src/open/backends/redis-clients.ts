@@ -1,12 +1,13 @@
 /** Creates a client of node-redis 4, 5 or 6: for a server, for a cluster, or through sentinels. */
-import { setMaxListeners } from 'node:events';
 import { reasonOf } from '../../base/errors.js';
+import { spread } from '../../base/pauses.js';
 import type { RedisClient } from '../../stores/redis/index.js';
 import type { ClientContext } from '../backend.js';
 import { type Host, hostAndPort } from '../hosts.js';
 import type { Credentials, StoreUrl } from '../url.js';
 import { type Ask, type KnownNodes, readCluster, readSentinel } from './redis-nodes.js';
 import { protocolOf, type TlsOf } from './redis-settings.js';
+import { SocketSignal } from './socket-signal.js';
 
 /** The functions of node-redis that create clients. The types of their options differ from one version to the next. */
 export type Redis = Record<`create${'Client' | 'Cluster' | 'Sentinel'}`, Create>;
@@ -14,7 +15,7 @@ type Create = (options: never) => unknown;
 
 /** What clients for servers, clusters and sentinels have in common. */
 interface Client extends RedisClient {
-  on(event: 'error', listener: (error: unknown) => void): unknown;
+  on(event: 'error' | 'ready', listener: (error: unknown) => void): unknown;
   sendCommand(words: string[]): Promise<unknown>;
   unref?(): void;
   destroy?(): unknown;
@@ -44,23 +45,20 @@ export class RedisClients {
   readonly #settings: RedisSettings;
   readonly #context: ClientContext;
   /** All sockets listen to it. Closing a client does not close those that are still connecting or logging in. */
-  readonly #signal = new AbortController().signal;
+  readonly #sockets = new SocketSignal();
   #state: 'connecting' | 'connected' | 'closed' = 'connecting';
 
   constructor(redis: Redis, settings: RedisSettings, context: ClientContext) {
     this.#redis = redis;
     this.#settings = settings;
     this.#context = context;
-    setMaxListeners(0, this.#signal);
   }
 
   async connect(): Promise<Client> {
     const { scheme } = this.#settings.url;
     this.#context.atClose(() => {
       this.#state = 'closed';
-      // Only the event is sent: a client may still create a socket, and with a signal that has been aborted, Node.js
-      // connects it anyway, and can crash.
-      queueMicrotask(() => this.#signal.dispatchEvent(new Event('abort')));
+      queueMicrotask(() => this.#sockets.closeAll());
     });
     const client = await (scheme.endsWith('+cluster')
       ? this.#toCluster()
@@ -75,7 +73,9 @@ export class RedisClients {
     const { url, database } = this.#settings;
     const { address } = url;
     const socket = { ...address, ...this.#socket('host' in address ? address.host : '') };
-    return this.#open(this.#redis.createClient, { ...this.#options, database, socket });
+    const options = { ...this.#options, database, socket };
+    const isUngreeted = this.#isVersion4 && database === 0 && !this.#settings.login.password;
+    return this.#open(this.#redis.createClient, options, isUngreeted ? pingWhenReady : undefined);
   }
 
   async #toCluster(): Promise<Client> {
@@ -84,7 +84,8 @@ export class RedisClients {
     return this.#open(this.#redis.createCluster, {
       ...this.#protocol,
       rootNodes: [{ socket: node }],
-      defaults: { ...this.#options, socket: this.#socket(node.host) },
+      // READONLY changes nothing on a master. It takes the place of the ping in `pingWhenReady`.
+      defaults: { ...this.#options, socket: this.#socket(node.host), readonly: this.#isVersion4 },
       // This is the only way to give each node the TLS options for its own name.
       nodeAddressMap: (address: string) => {
         const [, host = '', port] = /^(.*):(\d+)$/.exec(address) ?? [];
@@ -126,7 +127,7 @@ export class RedisClients {
   /** Uses a connection of its own. */
   #asking(node: Host, login: Credentials): Ask {
     return async (...commands) => {
-      const socket = { ...node, ...this.#socket(node.host), reconnectStrategy: false };
+      const socket = { ...node, ...this.#socket(node.host), reconnectStrategy: giveUp };
       const options = { ...unannounced, ...login, RESP: 2, socket };
       const client = await this.#open(this.#redis.createClient, options);
       try {
@@ -137,14 +138,24 @@ export class RedisClients {
     };
   }
 
-  async #open(create: Create, options: object): Promise<Client> {
+  async #open(
+    create: Create,
+    options: object,
+    prepare?: (client: Client) => void,
+  ): Promise<Client> {
     const { atClose, failed } = this.#context;
     if (this.#state === 'closed') throw new Error('the client has been closed');
     const client = create(options as never) as Client;
     atClose(() => close(client));
-    client.on('error', failed);
+    // Early versions wrap the cause of a connection that they give up.
+    client.on('error', (error) => failed(Object(error).socketError ?? error));
+    prepare?.(client);
     await client.connect();
     return client;
+  }
+
+  get #isVersion4(): boolean {
+    return !this.#redis.createSentinel;
   }
 
   get #protocol() {
@@ -164,14 +175,14 @@ export class RedisClients {
   /** @param onRefused is called if the first connection fails. */
   #socket(host: string, onRefused?: (cause: unknown) => void) {
     const { timeLimit, lost } = this.#context;
-    const signal = this.#signal;
+    const { signal } = this.#sockets;
     // The first connection is not retried, so that its failure is reported at once. Later, the client and its
-    // duplicates reconnect, until the next request replaces them.
+    // duplicates reconnect, but slowly: the next request tries new clients, too.
     const reconnectStrategy = (retries: number, cause: unknown) => {
       if (this.#state === 'connecting') onRefused?.(cause);
-      if (this.#state !== 'connected') return false;
+      if (this.#state !== 'connected') return giveUp(retries, cause);
       lost(cause ?? new Error('the connection was lost'));
-      return Math.min(50 * (retries + 1), 500);
+      return spread(Math.min(50 * 4 ** retries, 3_000));
     };
     return {
       ...this.#settings.tls(host),
@@ -181,6 +192,19 @@ export class RedisClients {
       signal,
     };
   }
+}
+
+/** Before 4.6, node-redis passes no cause, and takes false for a pause of no time. */
+function giveUp(_retries: number, cause: unknown): false | Error {
+  return cause === undefined && new Error('not connected');
+}
+
+/**
+ * A server that is full says so unasked, and hangs up. node-redis 4 then ends the process, unless a command is waiting
+ * for a reply.
+ */
+function pingWhenReady(client: Client): void {
+  client.on('ready', () => client.sendCommand(['PING']).catch(() => {}));
 }
 
 /** Without these options, a client sends CLIENT commands, which a user with few permissions may not run. */

@@ -80,7 +80,9 @@ function isSecure({ scheme }: StoreUrl): boolean {
  */
 export function loginsOf({ credentials }: StoreUrl): readonly Credentials[] {
   const { username, password } = credentials;
-  return username && !password ? [{ password: username }, credentials] : [credentials];
+  if (!username || password) return [credentials];
+  // node-redis logs in only if it has a password. The server takes any password for a user who needs none.
+  return [{ password: username }, { username, password: 'none' }];
 }
 
 /** The option of node-redis. Version 2 of the protocol needs no HELLO, which node-redis 6 sends otherwise. */

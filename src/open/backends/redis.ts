@@ -1,7 +1,8 @@
 /** Redis and Valkey: a server, a cluster, or a server that sentinels monitor. */
 import { causesOf, reasonOf } from '../../base/errors.js';
+import type { LockStore } from '../../index.js';
 import type { RedisClient } from '../../stores/redis/index.js';
-import type { Backend } from '../backend.js';
+import { type Backend, type Probe, pingByExtension } from '../backend.js';
 import { loadClient, tooOld } from '../client.js';
 import type { Scheme } from '../url.js';
 import { RedisClients } from './redis-clients.js';
@@ -93,7 +94,8 @@ export const redis: Backend = {
     // `createClient` builds a class with all commands for each call, which blocks the event loop. `duplicate` does not.
     const creators = { ...library, createClient: (options: object) => unused.duplicate(options) };
     const nodes = new KnownNodes(url.hosts, template.timeout);
-    const [login, otherLogin] = loginsOf(url);
+    // The login that has worked comes first.
+    let [login, otherLogin] = loginsOf(url);
     return {
       template,
       advice: adviceFor(url),
@@ -101,16 +103,43 @@ export const redis: Backend = {
         const settings = { url, database, nodes, tls: readTls() };
         const connectAs = (login = {}) =>
           new RedisClients(creators, { ...settings, login }, context).connect();
-        const client = await connectAs(login).catch((error) => {
+        const client = await connectAs(login).catch(async (error) => {
           if (!otherLogin || !isRefusedLogin(error)) throw error;
-          return connectAs(otherLogin).catch(() => Promise.reject(error));
+          const other = await connectAs(otherLogin).catch(() => Promise.reject(error));
+          [login, otherLogin] = [otherLogin, login];
+          return other;
         });
-        const isSharded = url.scheme.endsWith('+cluster');
-        return { store: storeOver(client), server: { kind: 'redis', client }, isSharded };
+        const store = storeOver(client);
+        const probe = url.scheme.endsWith('+cluster')
+          ? probeOfCluster(store, client)
+          : probeOf(store);
+        return { store, probe, server: { kind: 'redis', client } };
       },
     };
   },
 };
+
+function probeOf(store: LockStore): Probe {
+  const isOffline = () => store.connected === false;
+  return { ping: pingByExtension(store), isAnswer: () => !isOffline(), isOffline };
+}
+
+/** A cluster connects to a master for its first lock there. Old versions of node-redis do not show their masters. */
+interface Cluster {
+  readonly masters?: readonly { readonly client?: RedisClient | Promise<RedisClient> }[];
+}
+
+/** No error counts as an answer: a node that is cut off from the others answers with errors. */
+function probeOfCluster(store: LockStore, cluster: RedisClient & Cluster): Probe {
+  const pingNodes = () => {
+    const nothing = { keys: [], arguments: [] };
+    const pings = cluster.masters?.map(async ({ client }) =>
+      (await client)?.eval('return 1', nothing),
+    );
+    return Promise.all(pings ?? []);
+  };
+  return { ping: pingByExtension(store), isAnswer: () => false, pingNodes };
+}
 
 /** Redis names the kind of an error by its first word. The second answer comes from a server that has no password. */
 function isRefusedLogin(error: unknown): boolean {

@@ -3,10 +3,13 @@ import { clock } from '../../base/clock.js';
 import { within } from '../../base/time-limit.js';
 import type { Query } from '../../store.js';
 import { checkClient } from '../shared/clients.js';
+import { deadAfter } from '../shared/pool/connection.js';
 import { unexpected } from '../shared/replies.js';
 import {
   type Access,
-  deadAfter,
+  accessToOwnPool,
+  isOwnPool,
+  type OwnPool,
   throughFunction,
   unpooledExecutor,
 } from '../shared/sql/connections.js';
@@ -20,6 +23,9 @@ export interface MysqlClient {
   /** Only clients that use callbacks have it. */
   promise?: never;
 }
+
+/** A connection of the pool of `openStore`. */
+export type MysqlSender = Pick<MysqlClient, 'query'>;
 
 /** The options for a statement. They override those that the user has set for the client. */
 interface QueryOptions {
@@ -39,7 +45,7 @@ const options = {
  * Writes the values into the statement, which the client would do otherwise. With a `queryFormat`, mysql2 does not know
  * `?`, and a statement cannot override that setting. All values are numbers or hexadecimal hashes.
  */
-function send(client: MysqlClient, text: string, values: unknown[]): Promise<unknown> {
+function send(client: MysqlSender, text: string, values: unknown[]): Promise<unknown> {
   let index = 0;
   const sql = text.replaceAll('?', () => {
     const value = values[index++];
@@ -80,7 +86,13 @@ interface Pool {
  * @param timeout the longest wait for one answer, in milliseconds.
  * @throws TypeError for any other client, or one that uses callbacks.
  */
-export function accessTo(client: MysqlClient | Query, timeout: number): Access<Query> {
+export function accessTo(
+  client: MysqlClient | Query | OwnPool<MysqlSender>,
+  timeout: number,
+): Access<Query> {
+  if (isOwnPool(client)) {
+    return accessToOwnPool(client, (sql, values) => client.use((each) => send(each, sql, values)));
+  }
   const limit = deadAfter(timeout);
   if (typeof client !== 'function') checkClient('mysql2/promise or mariadb', client);
   if ('getConnection' in client) return accessToPool(client as never, limit);

@@ -1,6 +1,5 @@
 /** The errors of MySQL and MariaDB that the store handles, also if a query builder has wrapped them. */
 import { causesOf } from '../../base/errors.js';
-import { schema } from './statements.js';
 
 /**
  * The server has rolled the statement back, and it can be repeated:
@@ -11,7 +10,7 @@ import { schema } from './statements.js';
 const rolledBack: readonly unknown[] = [1020, 1213, 3101];
 /** Read-only: a replica (1290), the transaction (1792), or InnoDB (1036, 1836, 1874). */
 const readOnly: readonly unknown[] = [1036, 1290, 1792, 1836, 1874];
-const noSuchTable = 1146;
+export const noSuchTable = 1146;
 /** Another transaction has locked the row: the wait has timed out (1205), or MySQL was told not to wait (3572). */
 const rowLocked: readonly unknown[] = [1205, 3572];
 /** The user has no privilege for this statement on the table. */
@@ -26,6 +25,7 @@ const mostAttempts = 10;
 const isRolledBack = (error: unknown) => rolledBack.includes(errnoOf(error));
 export const isRowLocked = (error: unknown) => rowLocked.includes(errnoOf(error));
 export const isDenied = (error: unknown) => errnoOf(error) === denied;
+export const isTableMissing = (error: unknown) => errnoOf(error) === noSuchTable;
 export const lacksColumn = (error: unknown) => unusableColumn.includes(errnoOf(error));
 export const isReadOnly = (error: unknown) => readOnly.includes(errnoOf(error));
 
@@ -50,17 +50,8 @@ export async function repeatIfRolledBack<T>(send: () => Promise<T>): Promise<T> 
   }
 }
 
-/**
- * If the table is missing, returns an error that shows how to create it. It keeps `errno`, which programs may check.
- * Returns any other error as it is.
- */
-export function explained(error: unknown, table: string): unknown {
-  if (errnoOf(error) !== noSuchTable) return error;
-  const message = `there is no table ${table}; create it with\n${schema(table)}`;
-  return Object.assign(new Error(message, { cause: error }), { errno: noSuchTable });
-}
-
 function errnoOf(error: unknown): unknown {
-  const numbers = [...causesOf(error)].map((cause) => Object(cause).errno);
+  // Sequelize keeps the error of the driver as `parent`.
+  const numbers = [...causesOf(error), Object(error).parent].map((cause) => Object(cause).errno);
   return numbers.find((errno) => typeof errno === 'number');
 }

@@ -11,10 +11,10 @@ import { readOptions, type StoreOptions } from '../shared/options.js';
 import { ownerRecord } from '../shared/owner.js';
 import { checkRequest } from '../shared/requests.js';
 import { sha256 } from '../shared/sha256.js';
-import { type Access, attemptsFor } from '../shared/sql/connections.js';
+import { type Access, attemptsFor, type OwnPool } from '../shared/sql/connections.js';
 import type { SchemaOptions } from '../shared/sql/schema-options.js';
 import { Sweep } from '../shared/sweep.js';
-import { accessTo, type MysqlClient } from './client.js';
+import { accessTo, type MysqlClient, type MysqlSender } from './client.js';
 import { Labels } from './labels.js';
 import { Queue } from './queue.js';
 import { insertIdOf, valuesOf } from './results.js';
@@ -71,7 +71,13 @@ export class MysqlStore implements LockStore {
    * `?` for each value, through any other client, and resolves to the result of that.
    * @throws TypeError or RangeError for an unsupported client or invalid options.
    */
-  constructor(client: MysqlClient | Query, options?: WithDurations<MysqlStoreOptions>) {
+  constructor(client: MysqlClient | Query, options?: WithDurations<MysqlStoreOptions>);
+  /** @internal */
+  constructor(pool: OwnPool<MysqlSender>, options?: WithDurations<MysqlStoreOptions>);
+  constructor(
+    client: MysqlClient | Query | OwnPool<MysqlSender>,
+    options?: WithDurations<MysqlStoreOptions>,
+  ) {
     const limits = { maxTtl: this.maxTtl, others: ['table'] };
     const { ttl, timeout, owner } = readOptions('MysqlStore', options, limits);
     this.#access = accessTo(client, timeout);

@@ -1,7 +1,8 @@
 /** Reads and breaks locks in MySQL and MariaDB, for the command. `places.ts` explains the rows of waiting processes. */
-import type { Pool, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
+import type { Connection, QueryResult, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
 import { doneToken, periodLock, periodsOf } from '../../base/names.js';
 import {
+  answerTime,
   brokenToken,
   hashOf,
   holderOf,
@@ -11,6 +12,7 @@ import {
   pageSize,
 } from '../shared/inspect.js';
 import { sha256 } from '../shared/sha256.js';
+import type { OwnPool } from '../shared/sql/connections.js';
 import { lacksColumn } from './errors.js';
 import { rangeOf } from './places.js';
 import { defaultTable, longestLabel, now, quoted } from './statements.js';
@@ -32,14 +34,27 @@ const isPlace = '(RIGHT(id, 16) = LEFT(holder, 16))';
 const beforeAll = '00';
 const markers = new Map([doneToken, brokenToken].map((token) => [sha256(token), token]));
 
-export function inspectMysql(pool: Pool, name = defaultTable): Inspector {
+/** In MariaDB, the session has the shorter time limit of a lock's statements. */
+const withTime = `/*M! SET STATEMENT max_statement_time=${answerTime / 1_000} FOR */ `;
+
+export function inspectMysql(
+  pool: OwnPool<Pick<Connection, 'query'>>,
+  name = defaultTable,
+): Inspector {
   const table = quoted(name);
   const notes = new Set<string>();
+
+  /** @param level the isolation level, if it matters. */
+  const query = <Result extends QueryResult>(text: string, values: string[], level?: string) =>
+    pool.use(async (connection) => {
+      if (level) await connection.query(`SET TRANSACTION ISOLATION LEVEL ${level}`);
+      return connection.query<Result>(withTime + text, values);
+    }, answerTime);
 
   /** The locks that are held. */
   async function select(rest: string, values: string[]): Promise<Row[]> {
     const text = `SELECT locks.*, ${now} AS now FROM ${table} AS locks WHERE ends > ${now} AND NOT ${isPlace} AND ${rest}`;
-    const [rows, columns] = await pool.query<Row[]>(text, values);
+    const [rows, columns] = await query<Row[]>(text, values);
     if (!columns.some(({ name }) => name === 'owner')) {
       const added = ['name', 'owner'].map((column) => `ADD ${column} VARBINARY(${longestLabel})`);
       notes.add(
@@ -53,7 +68,7 @@ export function inspectMysql(pool: Pool, name = defaultTable): Inspector {
   async function countPlaces(range: string[]): Promise<Map<string, number>> {
     const text = `SELECT LOWER(HEX(LEFT(id, 16))) AS half, COUNT(*) AS places FROM ${table}
       WHERE id BETWEEN UNHEX(?) AND UNHEX(?) AND ends > ${now} AND ${isPlace} GROUP BY 1`;
-    const [rows] = await pool.query<RowDataPacket[]>(text, range);
+    const [rows] = await query<RowDataPacket[]>(text, range);
     return new Map(rows.map(({ half, places }) => [half, places]));
   }
 
@@ -64,16 +79,12 @@ export function inspectMysql(pool: Pool, name = defaultTable): Inspector {
         ? ['name', 'LOCATE(UNHEX(?), name) = 1', Buffer.from(periodsOf(name)).toString('hex')]
         : ['id', 'id = UNHEX(?)', sha256(periodLock(name, period))];
     const text = `SELECT ${column} FROM ${table} WHERE holder = UNHEX(?) AND ends > ${now} AND ${isWanted}`;
-    const connection = await pool.getConnection();
     try {
-      await connection.query(`SET TRANSACTION ISOLATION LEVEL ${level}`);
-      const [rows] = await connection.query<Row[]>(text, [sha256(doneToken), value]);
+      const [rows] = await query<Row[]>(text, [sha256(doneToken), value], level);
       return rows.map((row) => (period === undefined ? `${row.name}` : periodLock(name, period)));
     } catch (error) {
       if (lacksColumn(error)) return []; // `select` has a note for this
       throw error;
-    } finally {
-      connection.release();
     }
   }
 
@@ -109,7 +120,7 @@ export function inspectMysql(pool: Pool, name = defaultTable): Inspector {
     },
     async replace(name, holder, token) {
       const text = `UPDATE ${table} SET holder = UNHEX(?) WHERE id = UNHEX(?) AND holder = UNHEX(?) AND ends > ${now}`;
-      const [result] = await pool.query<ResultSetHeader>(text, [
+      const [result] = await query<ResultSetHeader>(text, [
         sha256(token),
         sha256(name),
         hashOf(holder),

@@ -6,8 +6,8 @@
  */
 import type { Query } from '../../store.js';
 import { LockedRows } from '../shared/sql/locked-rows.js';
-import { explained, isRowLocked, repeatIfRolledBack } from './errors.js';
-import type { HashedRequest, Statement, Statements } from './statements.js';
+import { isRowLocked, isTableMissing, noSuchTable, repeatIfRolledBack } from './errors.js';
+import { type HashedRequest, type Statement, type Statements, schema } from './statements.js';
 
 const mostRemembered = 1_000;
 
@@ -32,7 +32,7 @@ export class Sender {
     try {
       return await this.lockedRows.send(send);
     } catch (error) {
-      throw explained(error, this.#table);
+      throw isTableMissing(error) ? this.#missing(error) : error;
     }
   }
 
@@ -53,6 +53,12 @@ export class Sender {
       if (isRowLocked(error)) this.#locked.add(row.id);
       throw error;
     }
+  }
+
+  /** An error that shows how to create the table. It keeps `errno`, which programs may check. */
+  #missing(cause: unknown): Error {
+    const message = `there is no table ${this.#table}; create it with\n${schema(this.#table)}`;
+    return Object.assign(new Error(message, { cause }), { errno: noSuchTable });
   }
 
   #sendNow({ text, values }: Statement): Promise<unknown> {

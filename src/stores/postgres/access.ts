@@ -1,11 +1,12 @@
 /** How the store sends statements and receives notifications over each supported client. */
-import { createHash } from 'node:crypto';
-import { reasonOf } from '../../base/errors.js';
 import { clientShown, type Library, libraryOf } from '../shared/clients.js';
 import { runExclusive } from '../shared/keyed-mutex.js';
+import { deadAfter } from '../shared/pool/connection.js';
 import {
   type Access,
-  deadAfter,
+  accessToOwnPool,
+  isOwnPool,
+  type OwnPool,
   throughFunction,
   unpooledExecutor,
 } from '../shared/sql/connections.js';
@@ -17,9 +18,11 @@ import type {
   PostgresJsClient,
   PostgresQuery,
 } from './clients.js';
-import { isReadOnly, sqlStateOf } from './errors.js';
+import { isReadOnly } from './errors.js';
 import { listenerOfPGlite, listenerOfPg, listenerOfPostgresJs } from './listen-adapters.js';
+import { type PgPool, throughPgPool } from './pg-pool.js';
 import { throughPostgresJs } from './postgres-js.js';
+import { type PgSender, preparing } from './prepared.js';
 import type { OpenListener } from './session.js';
 
 export interface PostgresAccess extends Access<PostgresQuery> {
@@ -37,7 +40,7 @@ export interface PostgresAccess extends Access<PostgresQuery> {
  * @throws TypeError for an unsupported client.
  */
 export function accessTo(
-  client: PostgresClient,
+  client: PostgresClient | OwnPool<PgSender>,
   timeout: number,
   createListener?: () => PgListener,
 ): PostgresAccess {
@@ -45,7 +48,14 @@ export function accessTo(
   return Object.assign(access, createListener && { openListener: listenerOfPg(createListener) });
 }
 
-function accessOf(client: PostgresClient, timeout: number): PostgresAccess {
+function accessOf(client: PostgresClient | OwnPool<PgSender>, timeout: number): PostgresAccess {
+  if (isOwnPool(client)) {
+    const query = preparing((statement) => client.use((each) => each.query(statement)));
+    return Object.assign(accessToOwnPool(client, query), {
+      openListener: undefined,
+      usesOneDatabase: true,
+    });
+  }
   const library = libraryOf(client);
   const accessFor = accesses[library as keyof typeof accesses];
   if (accessFor) return accessFor(client as never, timeout);
@@ -63,25 +73,11 @@ const pool = 'a pool of pg';
 
 const accesses = {
   pg(client: PgClient, timeout: number): PostgresAccess {
-    const internals = client as PgClient & Partial<PgInternals>;
-    const { Client, options, connectionParameters } = internals;
-    const createListener = () =>
-      Client
-        ? new Client(options)
-        : new (client.constructor as PgInternals['Client'])(connectionParameters);
-    const query = queryOfPg(client, deadAfter(timeout));
-    // A client of pg warns if it gets a statement while another is in flight.
-    const oneAtATime: PostgresQuery = (...statement) =>
-      runExclusive(client, () => query(...statement));
-    return {
-      ...(Client ? throughPool(query, internals) : unpooledExecutor(oneAtATime, isReadOnly, pool)),
-      get connections() {
-        return Client ? options?.max : 1;
-      },
-      openListener: listenerOfPg(createListener),
-      usesOneDatabase: true,
-      isConnected: () => internals._connected,
-    };
+    const limit = deadAfter(timeout);
+    if (!('Client' in client)) return accessToSingle(client as SinglePgClient, limit);
+    const pool = client as PgPool;
+    const openListener = listenerOfPg(() => new pool.Client(pool.options));
+    return Object.assign(throughPgPool(pool, limit), { openListener, usesOneDatabase: true });
   },
   postgres(sql: PostgresJsClient): PostgresAccess {
     return {
@@ -100,68 +96,26 @@ const accesses = {
   },
 } satisfies Partial<Record<Library, (client: never, timeout: number) => PostgresAccess>>;
 
-/** Properties that the types of pg leave out. */
-interface PgInternals {
-  /** Of a pool: the options for its clients, and the class of these. */
-  readonly options: { readonly max?: number; readonly maxUses?: number };
-  readonly Client: new (options: unknown) => PgListener;
-  /** Of a pool: how many requests wait for a connection. */
-  readonly waitingCount: number;
-  /** Of a client: the options of its connection. */
+/** A `Client` of pg, with properties that its types leave out. */
+interface SinglePgClient extends PgClient {
+  /** The options of its connection. */
   readonly connectionParameters: unknown;
-  /** Of a client: whether it has ever been connected. */
-  readonly _connected: boolean;
+  /** Whether it has ever been connected. */
+  readonly _connected?: boolean;
 }
 
-/** Whether the connection does not know a prepared statement, or already has another one of that name. */
-const isNotPrepared = (error: unknown) => ['26000', '42P05'].includes(sqlStateOf(error) ?? '');
-
-/**
- * Sends prepared statements, which saves the server most of its work. A pooler may send each statement over another
- * connection, where it is not prepared. After the first such error, statements are no longer prepared.
- *
- * @param limit after how many milliseconds without an answer a pool replaces the connection.
- */
-function queryOfPg(client: PgClient, limit: number): PostgresQuery {
-  let prepares = true;
-  return async (text, values) => {
-    if (prepares) {
-      try {
-        return await client.query({ name: nameOf(text), text, values, query_timeout: limit });
-      } catch (error) {
-        if (!isNotPrepared(error)) throw error;
-        prepares = false;
-      }
-    }
-    return client.query({ text, values, query_timeout: limit });
-  };
-}
-
-/** A pool of pg replaces each connection on which a request has failed. */
-function throughPool(ask: PostgresQuery, pool: Partial<PgInternals>): Access<PostgresQuery> {
-  const allBusy = 'all connections of the pool are busy';
+/** Cancels nothing: by the time a cancel request arrives, the connection may be running a statement of the application. */
+function accessToSingle(client: SinglePgClient, limit: number): PostgresAccess {
+  const Client = client.constructor as PgPool['Client'];
+  const query = preparing((statement) => client.query({ ...statement, query_timeout: limit }));
+  // A client of pg warns if it gets a statement while another is in flight.
+  const oneAtATime: PostgresQuery = (...statement) =>
+    runExclusive(client, () => query(...statement));
   return {
-    async query(text, values) {
-      try {
-        return await ask(text, values);
-      } catch (error) {
-        // The message of pg for a pool with `connectionTimeoutMillis`.
-        const isBusy = reasonOf(error) === 'timeout exceeded when trying to connect';
-        throw isBusy ? new Error(allBusy, { cause: error }) : error;
-      }
-    },
-    obstacle() {
-      // Older pools lack this option. Since Node.js 14, they never finish connecting.
-      if (pool.options && !pool.options.maxUses) return 'PostgresStore needs pg 8.0.3 or later';
-      return pool.waitingCount ? allBusy : undefined;
-    },
+    ...unpooledExecutor(oneAtATime, isReadOnly, pool),
+    connections: 1,
+    openListener: listenerOfPg(() => new Client(client.connectionParameters)),
+    usesOneDatabase: true,
+    isConnected: () => client._connected,
   };
-}
-
-const names = new Map<string, string>();
-
-function nameOf(text: string): string {
-  const name = names.get(text) ?? `dlock_${createHash('sha1').update(text).digest('hex')}`;
-  names.set(text, name);
-  return name;
 }

@@ -11,8 +11,20 @@ export const isRowLocked = (error: unknown) => sqlStateOf(error) === '55P03';
 /** The server is a standby, or the transaction is read-only. */
 export const isReadOnly = (error: unknown) => sqlStateOf(error) === '25006';
 
+/** Whether the error is about a row or the table, so that a new connection would not help. */
+export function isAboutTable(error: unknown): boolean {
+  const state = sqlStateOf(error) ?? '';
+  return isRowLocked(error) || rolledBack.has(state) || state === noSuchTable;
+}
+
+/** Whether the server has answered with this error of pg, and keeps the connection. */
+export function isAnswer(error: unknown): boolean {
+  // The severity is translated. These are the codes for a failed connection, and for a session that the server ends.
+  return 'severity' in Object(error) && !/^(08|57P|25P0[34])/.test(Object(error).code);
+}
+
 /** The properties in which libraries keep the error of their driver. */
-const wrappings = ['meta', 'cause', 'driverError', 'driverAdapterError'];
+const wrappings = ['meta', 'cause', 'driverError', 'driverAdapterError', 'parent'];
 
 /** The SQLSTATE of an error. Looks at wrapped errors first, since the codes of Prisma look like a SQLSTATE. */
 export function sqlStateOf(error: unknown, depth = 0): string | undefined {

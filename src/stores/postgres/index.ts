@@ -12,7 +12,7 @@ import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/opt
 import { ownerRecord } from '../shared/owner.js';
 import { unexpected } from '../shared/replies.js';
 import { checkMarkedRequest } from '../shared/requests.js';
-import { attemptsFor } from '../shared/sql/connections.js';
+import { attemptsFor, type OwnPool } from '../shared/sql/connections.js';
 import { readSchemaOptions, type SchemaOptions } from '../shared/sql/schema-options.js';
 import { Sweep } from '../shared/sweep.js';
 import { accessTo, type PostgresAccess } from './access.js';
@@ -20,6 +20,7 @@ import { booleanColumn, isReleased, numberOf } from './answers.js';
 import type { PgListener, PostgresClient } from './clients.js';
 import { Keys } from './keys.js';
 import { PostgresListener } from './listener.js';
+import type { PgSender } from './prepared.js';
 import { idOf, Queue } from './queue.js';
 import { Relay, type Successor } from './relay.js';
 import { createTable, defaultTable, quotedTable } from './schema.js';
@@ -86,7 +87,13 @@ export class PostgresStore implements LockStore {
   readonly #listener: PostgresListener | undefined;
 
   /** @throws TypeError or RangeError for an unsupported client or invalid options. */
-  constructor(client: PostgresClient, options?: WithDurations<PostgresStoreOptions>) {
+  constructor(client: PostgresClient, options?: WithDurations<PostgresStoreOptions>);
+  /** @internal */
+  constructor(pool: OwnPool<PgSender>, options?: WithDurations<PostgresStoreOptions>);
+  constructor(
+    client: PostgresClient | OwnPool<PgSender>,
+    options?: WithDurations<PostgresStoreOptions>,
+  ) {
     const limits = { prefix: textPrefixes, others: ['table', 'listener'] };
     const { prefix, ttl, timeout, owner } = readOptions('PostgresStore', options, limits);
     const { table = defaultTable, listener } = options ?? {};

@@ -1,7 +1,14 @@
 /** Reads and breaks locks in PostgreSQL, for the command. `queue-statements.ts` explains the columns. */
-import type { Pool } from 'pg';
+import type { Client, QueryResultRow } from 'pg';
 import { periodLock, periodsOf } from '../../base/names.js';
-import { holderOf, type Inspector, isListed, type LockStatus } from '../shared/inspect.js';
+import {
+  answerTime,
+  holderOf,
+  type Inspector,
+  isListed,
+  type LockStatus,
+} from '../shared/inspect.js';
+import type { OwnPool } from '../shared/sql/connections.js';
 import { Keys, shownNameOf } from './keys.js';
 import { defaultTable, quotedTable } from './schema.js';
 import { keyOf, now } from './statements.js';
@@ -21,13 +28,19 @@ interface Row {
   readonly queue: [id: string, ends: number][] | null;
 }
 
-export function inspectPostgres(pool: Pool, prefix: string, name = defaultTable): Inspector {
+export function inspectPostgres(
+  pool: OwnPool<Pick<Client, 'query'>>,
+  prefix: string,
+  name = defaultTable,
+): Inspector {
   const table = quotedTable('dlock', name);
   const keys = new Keys(prefix);
+  const query = <Result extends QueryResultRow>(text: string, values: unknown[]) =>
+    pool.use((client) => client.query<Result>(text, values), answerTime);
   const select = async (rest: string, values: unknown[]) => {
     const columns = `encode(key, 'hex') AS id, name, token, fence, holders, queue, ${now} AS now,
       CAST(extract(epoch FROM ends) * 1000 AS float8) AS ends`;
-    return (await pool.query<Row>(`SELECT ${columns} FROM ${table} WHERE ${rest}`, values)).rows;
+    return (await query<Row>(`SELECT ${columns} FROM ${table} WHERE ${rest}`, values)).rows;
   };
 
   /** The column has `?` for the NULs of a period, and for other characters that are not printable ASCII. */
@@ -61,7 +74,7 @@ export function inspectPostgres(pool: Pool, prefix: string, name = defaultTable)
       // `xmax` is the transaction that last changed the row. While it is open, it has a lock on its own id.
       const text = `SELECT name, pid FROM ${table} AS locks JOIN pg_locks ON transactionid = locks.xmax
         WHERE granted AND mode = 'ExclusiveLock' AND pid IS NOT NULL AND ${isWanted}`;
-      const { rows } = await pool.query<{ name: string; pid: number }>(text, [value]);
+      const { rows } = await query<{ name: string; pid: number }>(text, [value]);
       return rows.map((row) => ({
         name: nameIn(row.name, start),
         remedy: `end its process, or run: SELECT pg_terminate_backend(${row.pid});`,
@@ -77,7 +90,7 @@ export function inspectPostgres(pool: Pool, prefix: string, name = defaultTable)
         : ['token = heir, holders = NULL', 'token = mine'];
       const text = `UPDATE ${table} SET ${change} FROM (SELECT CAST($2 AS text) AS mine, CAST($3 AS text) AS heir) AS tokens
         WHERE key = ${keyOf('$1')} AND ends > statement_timestamp() AND ${isHeld}`;
-      return (await pool.query(text, [keys.of(name).key, holder.token, token])).rowCount === 1;
+      return (await query(text, [keys.of(name).key, holder.token, token])).rowCount === 1;
     },
   };
 }

@@ -197,6 +197,18 @@ SELECT ${keyOf('$1')}, CAST($2 AS text), ${notifyUntil} FROM ${setLockTimeout('$
 ON CONFLICT (key) DO UPDATE SET awaited = excluded.awaited`;
 }
 
+/**
+ * Finds the transaction that has locked a row, without waiting for it, and without an error in the server's log.
+ *
+ * Parameters: key, timeout. Returns `locker`, the id of that transaction, or no row if the row is not locked.
+ */
+export function findLocker(table: string): string {
+  return `
+SELECT CAST(held.xmax AS text) AS locker
+FROM ${table} AS held, (SELECT ${keyOf('$1')} AS id, ${setLockTimeout('$2')}) AS asked
+WHERE key = id AND NOT EXISTS (SELECT FROM ${table} AS free WHERE free.key = id FOR UPDATE SKIP LOCKED)`;
+}
+
 /** Sends a notification. Parameters: channel, payload, timeout. */
 export function notify(): string {
   return `SELECT pg_notify(CAST($1 AS text), CAST($2 AS text)) AS told FROM ${setLockTimeout('$3')}`;

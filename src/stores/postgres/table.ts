@@ -10,6 +10,7 @@ import { createTable, quotedTable } from './schema.js';
 import {
   acquire,
   extend,
+  findLocker,
   notify,
   pass,
   relay,
@@ -33,7 +34,13 @@ const statements = {
   watch,
   notify,
   sweep,
+  findLocker,
 };
+
+type Operation = keyof typeof statements;
+
+/** All other operations take the key of a lock as their first value. */
+const keyless: readonly Operation[] = ['notify', 'sweep'];
 
 /** How often at most a statement is sent that the server rolls back. */
 const mostAttempts = 50;
@@ -58,10 +65,9 @@ export class Table {
   }
 
   /** Repeats a statement that the server has rolled back, until the time limit. */
-  async run(operation: keyof typeof statements, ...values: string[]): Promise<readonly Row[]> {
+  async run(operation: Operation, ...values: string[]): Promise<readonly Row[]> {
     const end = clock.monotonic() + this.#timeout;
-    const rowWait = Math.min(this.#timeout, longestRowWait);
-    const send = () => this.#query(this.#text(operation), [...values, `${rowWait}`]);
+    const send = this.#sender(operation, values);
     for (let attempt = 1; ; attempt++) {
       try {
         return rowsOf(await this.lockedRows.send(send)) as readonly Row[];
@@ -79,7 +85,37 @@ export class Table {
     return columnOf(await query(pass(this.#name), values)).length === 1;
   }
 
-  #text(operation: keyof typeof statements): string {
+  /**
+   * Returns a function that sends the statement, unless the transaction that blocked it last time still has the row.
+   * Each statement that gives up on a row leaves an error in the server's log. If the row passes from one transaction
+   * to the next, the statement must be sent, or it would never get its turn.
+   */
+  #sender(operation: Operation, values: string[]): () => Promise<unknown> {
+    const key = keyless.includes(operation) ? undefined : values[0];
+    let blocked: { readonly error: unknown; readonly locker: unknown } | undefined;
+    return async () => {
+      const locker = blocked && key && (await this.#lockerOf(key));
+      if (locker && locker === blocked?.locker) throw blocked.error;
+      try {
+        return await this.#send(operation, values);
+      } catch (error) {
+        blocked = isRowLocked(error) ? { error, locker } : undefined;
+        throw error;
+      }
+    };
+  }
+
+  async #lockerOf(key: string): Promise<unknown> {
+    const [row] = rowsOf(await this.#send('findLocker', [key])) as readonly Row[];
+    return row?.locker;
+  }
+
+  #send(operation: Operation, values: string[]): Promise<unknown> {
+    const rowWait = Math.min(this.#timeout, longestRowWait);
+    return this.#query(this.#text(operation), [...values, `${rowWait}`]);
+  }
+
+  #text(operation: Operation): string {
     const text = this.#texts.get(operation) ?? statements[operation](this.#name);
     this.#texts.set(operation, text);
     return text;

@@ -6,6 +6,9 @@ import { defaults } from './options.js';
 import { readOwner } from './owner.js';
 import { sha256 } from './sha256.js';
 
+/** How long one request may take, in milliseconds. */
+export const answerTime = 10_000;
+
 export interface Inspector {
   /** Only reads. */
   read(name: string): Promise<LockStatus>;

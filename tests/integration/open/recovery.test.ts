@@ -86,8 +86,8 @@ const waitingForJump: (() => void)[] = [];
 function anHourLater(): Promise<void> {
   return new Promise((resolve) => {
     if (waitingForJump.push(resolve) < backends.size) return;
-    skipped = 3_600_000;
-    for (const each of waitingForJump) each();
+    skipped += 3_600_000;
+    for (const each of waitingForJump.splice(0)) each();
   });
 }
 
@@ -99,6 +99,19 @@ rule('the first request after a long silence works', async ({ url, routes }) => 
   assert.equal(await attempt(store), 'ran');
   for (const route of routes) route.cut();
 });
+
+rule(
+  'after a long silence, the store goes on with its connection if it gets no other',
+  async ({ url, routes }, t) => {
+    await using store = await openStore(url, { timeout: 20_000 });
+    // A cluster connects to a node for its first lock there.
+    await assertSoon(store, ran, 'job').finally(anHourLater);
+    for (const route of routes) t.after(route.fill());
+    const releases = Array.from({ length: 5 }, () => store.release('job', 'nobody'));
+    assert.deepEqual(await Promise.all(releases), Array(5).fill(false));
+    assert.equal(await attempt(store, 'job'), 'ran');
+  },
+);
 
 const withoutTls = {
   Memcached: 'its URL has no TLS',

@@ -20,6 +20,10 @@ describe('Redis', { concurrency: 3 }, () => {
     await using guarded = await startRedis(['--requirepass', 'swordfish']);
     assert.match(await attempt(guarded.url.replace('//', '//swordfish@')), ran);
     assert.match(await attempt(guarded.url.replace('//', '//herring@')), /WRONGPASS/);
+    await using named = await startRedis(
+      '--user default off --user app on nopass ~* &* +@all'.split(' '),
+    );
+    assert.match(await attempt(named.url.replace('//', '//app@')), ran);
     await using open = await startRedis();
     assert.match(await attempt(`${open.url.replace('//', '//default@')}?protocol=2`), ran);
   });

@@ -12,6 +12,8 @@ export interface Route extends Omit<TcpProxy, typeof Symbol.asyncDispose> {
   readonly hasSeenName: boolean;
   /** Holds back all bytes, also on new connections, until the returned function is called. */
   hold(): () => void;
+  /** Cuts new connections, and leaves the open ones alone, until the returned function is called. */
+  fill(): () => void;
   /** New connections must use TLS, and get this certificate. Without one, they go straight to the server again. */
   secure(certificate?: SecureContext): void;
   /** Closes the port for good. */
@@ -41,11 +43,13 @@ export async function startRoute(
 
   const toServers = new Set<Socket>();
   let isHeld = false;
+  let isFull = false;
   let hasSeenName = false;
   const proxy = await startProxy(
     () => (secureContext ? frontPort : target),
     (link) => {
       const { client, server } = link;
+      if (isFull) return link.cut();
       toServers.add(server.once('close', () => toServers.delete(server)));
       if (isHeld) server.cork();
       passOn(link);
@@ -67,6 +71,12 @@ export async function startRoute(
       return () => {
         isHeld = false;
         for (const socket of toServers) socket.uncork();
+      };
+    },
+    fill() {
+      isFull = true;
+      return () => {
+        isFull = false;
       };
     },
     secure(certificate) {

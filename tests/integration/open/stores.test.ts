@@ -124,6 +124,15 @@ for (const name of ['PostgreSQL', 'MySQL'] as const) {
     for (const outcome of await Promise.all(attempts)) assert.match(outcome, /^(ran|held)$/);
   });
 
+  test(`${name}: a table that is dropped is created again`, async () => {
+    await using store = await openStore(`${urls[name]}?table=dropped`, { timeout: '1m' });
+    assert.ok((await locked(store, 'job', () => {})).ran);
+    await (name === 'MySQL'
+      ? mysql.pool.query('DROP TABLE dropped')
+      : pool.query('DROP TABLE dropped'));
+    assert.ok((await locked(store, 'job', () => {})).ran);
+  });
+
   test(`${name}: recordIn commits the period with the application's transaction`, async () => {
     await using store = await openStore(urls[name]);
     const client = await (name === 'MySQL' ? mysql.pool.getConnection() : pool.connect());
@@ -184,8 +193,10 @@ test('PostgreSQL: parameters and variables reach the server, and the URL takes p
   await using store = await openStore(`${postgres.url}?application_name=cron`, { timeout: '7s' });
   const { server } = await (store as ManagedStore).connect();
   assert.equal(server?.kind, 'postgres');
-  const { rows } = await server.pool.query(
-    "SELECT current_setting('application_name') || ' ' || current_setting('lock_timeout') AS settings",
+  const { rows } = await server.pool.use((client) =>
+    client.query(
+      "SELECT current_setting('application_name') || ' ' || current_setting('lock_timeout') AS settings",
+    ),
   );
   assert.deepEqual(rows, [{ settings: 'cron 7s' }]);
 });

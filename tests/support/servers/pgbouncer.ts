@@ -1,4 +1,4 @@
-/** Starts PgBouncer in front of a PostgreSQL server, in transaction mode. */
+/** Starts PgBouncer in front of a PostgreSQL server. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from 'pg';
@@ -6,8 +6,13 @@ import type { OwnServer } from '../servers.js';
 import { provide } from './install.js';
 import { type Runnable, startProcess } from './processes.js';
 
+type Mode = 'transaction' | 'session';
+
 /** @param server the port of the PostgreSQL. */
-export async function startPgBouncer(server: number): Promise<OwnServer & { url: string }> {
+export async function startPgBouncer(
+  server: number,
+  mode: Mode = 'transaction',
+): Promise<OwnServer & { url: string }> {
   const program = 'pgbouncer';
   await provide({ program, debianPackage: 'pgbouncer' });
   const kind: Runnable = {
@@ -17,7 +22,7 @@ export async function startPgBouncer(server: number): Promise<OwnServer & { url:
     folderIn: '/tmp',
     arguments(host, port, folder = '') {
       const file = join(folder, 'pgbouncer.ini');
-      writeFileSync(file, settings(host, port, server));
+      writeFileSync(file, settings(host, port, server, mode));
       return [file];
     },
     isUp: answers,
@@ -26,7 +31,7 @@ export async function startPgBouncer(server: number): Promise<OwnServer & { url:
   return { ...own, url: `postgres://postgres@127.0.0.1:${own.port}/postgres` };
 }
 
-function settings(host: string, port: number, server: number): string {
+function settings(host: string, port: number, server: number, mode: Mode): string {
   return `[databases]
 * = host=${host} port=${server} user=postgres
 [pgbouncer]
@@ -34,7 +39,7 @@ listen_addr = ${host}
 listen_port = ${port}
 unix_socket_dir =
 auth_type = any
-pool_mode = transaction
+pool_mode = ${mode}
 default_pool_size = 10
 max_client_conn = 500
 `;

@@ -1,25 +1,33 @@
-/** When an opened store replaces its client, and what happens to requests and watches meanwhile. */
+/** When an opened store keeps or replaces its client, and what happens to requests and watches meanwhile. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { LockStore } from 'dlock-js';
-import type { ClientContext } from '../../../src/open/backend.js';
+import { pause } from '../../../src/base/clock.js';
+import type { ClientContext, Probe } from '../../../src/open/backend.js';
 import { ManagedStore } from '../../../src/open/managed-store.js';
-import { settled, useFakeClock } from '../../support/fake-clock.js';
+import { useFakeClock } from '../../support/fake-clock.js';
 
 const clock = useFakeClock();
-const never = new Promise<never>(() => {});
+const never = () => new Promise<never>(() => {});
+const answered = new Error('the server says no');
+const refused = new Error('the server is full');
+const refuse = () => Promise.reject(refused);
 
-/** A client whose `release` of "hang" never answers, and of "fail" fails. */
+/** A client whose `release` of "hang" never answers, and of "fail" gets an error from the server. */
 class Client implements LockStore {
   readonly timeout = 5_000;
   connected = true;
   isClosed = false;
   watches = 0;
   readonly requests: string[] = [];
-  acquire = () => never;
-  extend = () => never;
+  readonly pings: string[] = [];
+  acquire = never;
+  extend = never;
 
-  constructor(readonly context?: ClientContext) {
+  constructor(
+    public answerPing: (lock: string) => Promise<unknown> = async () => {},
+    readonly context?: ClientContext,
+  ) {
     context?.atClose(() => {
       this.isClosed = true;
     });
@@ -27,8 +35,8 @@ class Client implements LockStore {
 
   async release(name: string): Promise<boolean> {
     this.requests.push(name);
-    if (name === 'fail') throw new Error('it failed');
-    return name === 'hang' ? never : true;
+    if (name === 'fail') throw answered;
+    return name === 'hang' ? never() : true;
   }
 
   async watch(): Promise<AsyncDisposable> {
@@ -37,90 +45,136 @@ class Client implements LockStore {
   }
 }
 
-async function connectedStore(connection: { isSharded?: boolean } = {}) {
+async function connectedStore(more: Partial<Probe> = {}) {
   const clients: Client[] = [];
-  const server = { accept: async () => {} };
+  /** What new clients meet. */
+  const server = {
+    accept: async () => {},
+    answerPing: async (_: string): Promise<unknown> => true,
+  };
   const store = new ManagedStore({
     template: new Client(),
     async connect(context) {
-      const client = new Client(context);
+      const client = new Client(server.answerPing, context);
       clients.push(client);
       await server.accept();
-      return { store: client, ...connection };
+      const probe: Probe = {
+        ping(lock) {
+          client.pings.push(lock);
+          return client.connected ? client.answerPing(lock) : Promise.reject(new Error('offline'));
+        },
+        isAnswer: (error) => error === answered,
+        isOffline: () => !client.connected,
+        ...more,
+      };
+      return { store: client, probe };
     },
   });
   const send = (name: string) => clock.passing(store.release(name, 'token'));
+  /** Resolves to how many milliseconds the request took. */
+  const time = async (name: string) => {
+    const start = clock.monotonic();
+    await send(name);
+    return clock.monotonic() - start;
+  };
   await send('first');
-  return { store, clients, first: clients[0] as Client, server, send };
+  return { store, clients, first: clients[0] as Client, server, send, time };
 }
 
-const refuse = () => Promise.reject(new Error('the server is full'));
-
-test('a client is kept while it is in use, and replaced after a suspension of the machine', async () => {
+test('a client in use is not pinged, and one that answers after a silence is kept', async () => {
   const { clients, first, send } = await connectedStore();
   for (let renewal = 0; renewal < 10; renewal++) {
     await clock.advance(10_000);
     await send('renewal');
   }
-  assert.equal(clients.length, 1);
+  assert.deepEqual(first.pings, []);
   clock.suspend(60_000);
   await send('later');
-  assert.deepEqual([clients[1]?.requests, first.isClosed], [['later'], true]);
+  assert.deepEqual([clients.length, first.pings, first.requests.at(-1)], [1, ['later'], 'later']);
+});
+
+test('a client whose connection was forgotten is replaced after half a second, before it gets the request', async () => {
+  const { clients, first, time } = await connectedStore();
+  first.answerPing = never;
+  clock.suspend(60_000);
+  assert.ok((await time('later')) < 510);
+  assert.deepEqual(
+    [first.requests, first.isClosed, clients[1]?.requests],
+    [['first'], true, ['later']],
+  );
   assert.deepEqual(
     clients.map(({ context }) => context?.isFirst),
     [true, false],
   );
 });
 
-for (const [isSharded, count] of [
-  [false, 1],
-  [true, 2],
+for (const [what, change] of [
+  ['is refused', { accept: refuse }],
+  ['does not connect', { accept: never }],
+  ['connects, but does not answer', { answerPing: never }],
+  ['answers later', { answerPing: () => pause(2_000) }],
 ] as const) {
-  test(`if one request hangs while others are answered, ${isSharded ? 'a cluster gets a new' : 'a single server keeps its'} client`, async () => {
-    const { store, clients, send } = await connectedStore({ isSharded });
-    void store.release('hang', 'token');
-    await send('other');
-    await clock.advance(5_000);
-    await send('later');
-    assert.equal(clients.length, count);
+  test(`a slow client gets the request as soon as it answers, and stays, if a new one ${what}`, async () => {
+    const { clients, first, server, send, time } = await connectedStore();
+    Object.assign(server, change);
+    first.answerPing = () => pause(1_500);
+    await clock.advance(60_000);
+    assert.equal(await time('later'), 1_500);
+    await clock.advance(10_000);
+    await send('next');
+    assert.ok(clients.length > 1);
+    assert.deepEqual(first.requests, ['first', 'later', 'next']);
+    assert.deepEqual(
+      clients.filter(({ isClosed }) => !isClosed),
+      [first],
+    );
   });
 }
 
-test('a replaced client stays open for its requests in flight, for one timeout at most', async () => {
+test('a request that hangs while others are answered causes no ping', async () => {
   const { store, first, send } = await connectedStore();
   void store.release('hang', 'token');
-  first.context?.lost(new Error('reset'));
+  await send('other');
+  await clock.advance(5_000);
   await send('later');
-  await clock.advance(4_999);
-  assert.equal(first.isClosed, false);
-  await clock.advance(1);
-  assert.equal(first.isClosed, true);
+  assert.deepEqual(first.pings, []);
 });
 
-test('a server that fails every request gets one new client a second', async () => {
-  const { clients, send } = await connectedStore();
+test('a server that answers every request with an error is pinged once a second, and keeps its client', async () => {
+  const { clients, first, send } = await connectedStore();
   for (let request = 0; request < 30; request++) {
-    await assert.rejects(send('fail'), /it failed/);
+    await assert.rejects(send('fail'), answered);
     await clock.advance(100);
   }
-  assert.equal(clients.length, 1 + 3);
+  assert.deepEqual([clients.length, first.pings.length], [1, 3]);
 });
 
-for (const [what, accept] of [
-  ['refuses', refuse],
-  ['does not answer', () => never],
-] as const) {
-  test(`if the server ${what} a new client, the old one gets the request in time`, async () => {
-    const { first, server, send } = await connectedStore();
-    server.accept = accept;
-    await clock.advance(60_000);
-    const start = clock.monotonic();
-    await send('later');
-    await send('next');
-    assert.ok(clock.monotonic() - start < 3_000);
-    assert.deepEqual([first.requests, first.isClosed], [['first', 'later', 'next'], false]);
-  });
-}
+test('a client whose ping gets an error has the requests until a new one does better', async () => {
+  const { clients, first, server, send, time } = await connectedStore();
+  first.answerPing = () => Promise.reject(answered);
+  server.accept = () => pause(3_000);
+  await assert.rejects(send('fail'), answered);
+  const start = clock.monotonic();
+  await assert.rejects(send('fail'), answered);
+  assert.equal(clock.monotonic(), start);
+  await clock.advance(3_000);
+  assert.equal(await time('later'), 0);
+  assert.deepEqual([first.isClosed, clients[1]?.requests], [true, ['later']]);
+});
+
+test('while the server refuses, requests fail with its error, and share about one new client a second', async () => {
+  const { store, clients, first, server } = await connectedStore();
+  first.answerPing = server.accept = refuse;
+  first.context?.lost(refused);
+  const failures: Promise<unknown>[] = [];
+  for (let request = 0; request < 1_000; request++) {
+    failures.push(assert.rejects(store.release('job', 'token'), /the server is full/));
+    await clock.advance(20);
+  }
+  await clock.passing(Promise.all(failures));
+  assert.deepEqual(first.requests, ['first']);
+  assert.ok(clients.length >= 20 && clients.length <= 32, `${clients.length} clients in 20 s`);
+});
 
 test('a request waits for a server that restarts, and the store names the cause meanwhile', async () => {
   const { store, clients, first, server } = await connectedStore();
@@ -138,11 +192,50 @@ test('a request waits for a server that restarts, and the store names the cause 
   );
 });
 
+test('in a cluster, a node that is down delays no other lock, and costs no connection that works', async () => {
+  const { store, clients, first, server, time } = await connectedStore({
+    pingNodes: async () => {},
+  });
+  first.answerPing = server.answerPing = async (lock) => lock === 'hang' && never();
+  void store.release('hang', 'token');
+  await clock.advance(5_000);
+  for (let second = 0; second < 10; second++) {
+    assert.equal(await time('other'), 0);
+    await clock.advance(1_000);
+  }
+  assert.deepEqual(
+    clients.map(({ pings }) => pings),
+    [['hang'], ['hang']],
+  );
+  assert.deepEqual(
+    clients.filter(({ isClosed }) => !isClosed),
+    [first],
+  );
+});
+
+test('after a silence, a cluster is replaced if any of its nodes does not answer', async () => {
+  const { clients, send } = await connectedStore({ pingNodes: never });
+  clock.suspend(60_000);
+  await send('later');
+  assert.deepEqual(clients[1]?.requests, ['later']);
+});
+
+test('a replaced client stays open for its requests in flight, for one timeout at most', async () => {
+  const { store, first, send } = await connectedStore();
+  void store.release('hang', 'token');
+  first.connected = false;
+  await send('later');
+  await clock.advance(4_999);
+  assert.equal(first.isClosed, false);
+  await clock.advance(1);
+  assert.equal(first.isClosed, true);
+});
+
 test('a watch moves to the new client, and its caller is woken', async () => {
   const { store, clients, first, send } = await connectedStore();
   let wakes = 0;
   const watch = await store.watch?.('job', () => wakes++);
-  first.context?.lost(new Error('reset'));
+  first.connected = false;
   await send('later');
   assert.deepEqual([clients.map(({ watches }) => watches), wakes], [[0, 1], 1]);
   await watch?.[Symbol.asyncDispose]();
@@ -152,13 +245,13 @@ test('a watch moves to the new client, and its caller is woken', async () => {
 test('close closes the client that the command uses, and one that is still connecting', async () => {
   const { store, clients, first, server, send } = await connectedStore();
   await store.connect();
-  await clock.advance(60_000);
+  first.connected = false;
   await send('later');
   assert.equal(first.isClosed, false);
-  await clock.advance(60_000);
-  server.accept = () => never;
-  const late = assert.rejects(store.release('late', 'token'), /has been closed/);
-  await settled();
+  (clients[1] as Client).connected = false;
+  server.accept = never;
+  const late = assert.rejects(store.release('late', 'token'));
+  await clock.advance(1);
   await clock.passing(store.close());
   assert.deepEqual(
     clients.map(({ isClosed }) => isClosed),

@@ -1,15 +1,5 @@
 /** Connections to a server that has vanished or become read-only, as after a failover. */
-import { longestTimer } from '../../../base/clock.js';
 import { reasonOf } from '../../../base/errors.js';
-
-/**
- * After how many milliseconds without an answer a connection counts as dead. A server can vanish without closing its
- * connections. The limit leaves the server time to report its own timeout first: MariaDB rounds that up to whole
- * seconds.
- */
-export function deadAfter(timeout: number): number {
-  return Math.min(timeout + 1_000, longestTimer);
-}
 
 /** How a store sends its statements. */
 export interface Access<Ask> {
@@ -18,6 +8,27 @@ export interface Access<Ask> {
   obstacle(): string | undefined;
   /** How many statements can run at once. Undefined: unknown. */
   readonly connections?: number | undefined;
+}
+
+/** The pool that `openStore` passes to a store: see `Pool`. It limits the time of statements, and replaces connections. */
+export interface OwnPool<Client> {
+  use<T>(work: (client: Client) => Promise<T>, timeout?: number): Promise<T>;
+  readonly capacity: number;
+  readonly obstacle: string | undefined;
+}
+
+export function isOwnPool<Client>(client: object | OwnPool<Client>): client is OwnPool<Client> {
+  return typeof Object(client).use === 'function' && 'capacity' in client;
+}
+
+export function accessToOwnPool<Ask>(pool: OwnPool<unknown>, query: Ask): Access<Ask> {
+  return {
+    query,
+    obstacle: () => pool.obstacle,
+    get connections() {
+      return pool.capacity;
+    },
+  };
 }
 
 /** Leaves one connection for renewals and releases. The pools of most clients have ten by default. */

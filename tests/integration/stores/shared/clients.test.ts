@@ -190,6 +190,6 @@ test('the error says what to pass instead, or which version is needed', () => {
     [RedisStore, { EVAL() {}, send_command() {} }, /needs version 4 or later/],
     [RedisStore, { evalRo() {}, createScript() {} }, /@upstash\/redis; pass/],
   ] as const) {
-    assert.throws(() => new Store(client as never), advice);
+    assert.throws(() => Reflect.construct(Store, [client]), advice);
   }
 });

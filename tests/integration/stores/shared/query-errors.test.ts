@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DrizzleQueryError } from 'drizzle-orm/errors';
+import { isRowLocked as isLockedInMysql } from '../../../../src/stores/mysql/errors.js';
+import { isRowLocked as isLockedInPostgres } from '../../../../src/stores/postgres/errors.js';
 import { throughFunction } from '../../../../src/stores/shared/sql/connections.js';
 
 const statement = 'SELECT ends FROM locks WHERE holder = ? AND id = ? LIMIT 1';
@@ -18,3 +20,10 @@ for (const [library, error] of Object.entries({
     assert.ok(!error.message.includes('secret'));
   });
 }
+
+test('Sequelize: a locked row is recognised by the error in `parent`', () => {
+  const wrapped = (fields: object) =>
+    Object.assign(new Error('locked'), { parent: Object.assign(new Error(), fields) });
+  assert.equal(isLockedInPostgres(wrapped({ code: '55P03' })), true);
+  assert.equal(isLockedInMysql(wrapped({ errno: 1205 })), true);
+});

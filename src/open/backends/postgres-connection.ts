@@ -1,0 +1,74 @@
+/** One connection to PostgreSQL. */
+import type { Socket } from 'node:net';
+import type { Client } from 'pg';
+import { type CancellingClient, cancelStatement } from '../../stores/postgres/cancel.js';
+import { isAnswer, isReadOnly, noSuchTable } from '../../stores/postgres/errors.js';
+import type { Verdict } from '../../stores/shared/pool/connection.js';
+import type { PostgresLogin } from './postgres-login.js';
+import { closed, createSocket } from './sockets.js';
+import { MissingTable, type SqlConnection } from './sql.js';
+
+/** The key of the advisory lock under which processes create the table: an arbitrary number. */
+const createTableLock = 7_210_563_984_127;
+
+export class PostgresConnection implements SqlConnection {
+  readonly #login: PostgresLogin;
+  #socket!: Socket;
+  #client!: Client;
+  /** The client that carries a cancel request. */
+  #messenger: CancellingClient | undefined;
+  #isDestroyed = false;
+
+  constructor(login: PostgresLogin) {
+    this.#login = login;
+  }
+
+  get query(): Client['query'] {
+    return this.#client.query.bind(this.#client);
+  }
+
+  async open(onClosed: () => void): Promise<void> {
+    this.#client = await this.#login.logIn(() => {
+      if (this.#isDestroyed) throw new Error('the connection has been closed');
+      this.#socket?.destroy();
+      this.#socket = createSocket();
+      return this.#socket;
+    });
+    this.#socket.once('close', onClosed);
+  }
+
+  ping(): Promise<unknown> {
+    return this.#client.query('SELECT 1');
+  }
+
+  judge(error: unknown): Verdict {
+    const cause = error instanceof MissingTable ? error.cause : error;
+    if (!isAnswer(cause)) return 'broken';
+    return isReadOnly(cause) ? 'demoted' : 'working';
+  }
+
+  isTableMissing(error: unknown): boolean {
+    return Object(error).code === noSuchTable;
+  }
+
+  /** Both statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail. */
+  createTable(statement: string): Promise<unknown> {
+    return this.#client.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${statement}`);
+  }
+
+  async end(): Promise<void> {
+    this.#client.end().catch(() => {});
+    await closed(this.#socket);
+  }
+
+  async cancel(): Promise<void> {
+    this.#messenger = this.#login.createClient();
+    await cancelStatement(this.#client, this.#messenger);
+  }
+
+  destroy(): void {
+    this.#isDestroyed = true;
+    this.#socket?.destroy();
+    this.#messenger?.connection?.stream?.destroy();
+  }
+}

@@ -1,0 +1,102 @@
+/** Logs in to PostgreSQL, with or without TLS, as psql does. */
+import { once } from 'node:events';
+import { isIP, type Socket } from 'node:net';
+import { type ConnectionOptions, connect, TLSSocket } from 'node:tls';
+import type { Client, ClientConfig } from 'pg';
+import { reasonOf } from '../../base/errors.js';
+import type { Ssl } from './postgres-settings.js';
+import { firstBytes } from './sockets.js';
+
+export interface LoginSettings {
+  readonly Client: new (config: ClientConfig) => Client;
+  readonly config: ClientConfig & { readonly host: string; readonly port: number };
+  /** Reads the certificates, and returns the TLS options to try, in their order. */
+  readonly readTls: () => Ssl[];
+  /** In milliseconds. Undefined if the URL sets its own. */
+  readonly lockTimeout: number | undefined;
+}
+
+/** No line of `pg_hba.conf` allows this connection. Such a line can require TLS, or forbid it. */
+const notAllowed = '28000';
+
+/** The message by which a client asks for TLS: its length, and its code. */
+const sslRequest = Buffer.from([0, 0, 0, 8, 4, 210, 22, 47]);
+
+/** Remembers what the server has refused, so that a later login needs only one connection. */
+export class PostgresLogin {
+  readonly #settings: LoginSettings;
+  #lockTimeout: number | undefined;
+  /** Which of the TLS options to try first. */
+  #choice = 0;
+  /** Whether the last login used TLS. */
+  #isSecure = true;
+
+  constructor(settings: LoginSettings) {
+    this.#settings = settings;
+    this.#lockTimeout = settings.lockTimeout;
+  }
+
+  /** A client that is not connected yet, with the settings of the last login. It is for notifications, or to cancel. */
+  createClient(): Client {
+    const options = this.#settings.readTls();
+    const isPlain = options.length > 1 && !this.#isSecure;
+    return this.#create({ ssl: (!isPlain && options.find(Boolean)) || false });
+  }
+
+  /** @param newSocket gives the socket for each try, and closes that of the try before. */
+  async logIn(newSocket: () => Socket): Promise<Client> {
+    const options = this.#settings.readTls();
+    for (let choice = this.#choice, others = options.length - 1; ; ) {
+      const ssl = options[choice] ?? false;
+      const socket = newSocket();
+      const isOptional = ssl && options.length > 1;
+      const stream = isOptional ? await this.#preferTls(socket, ssl) : socket;
+      const isSecure = isOptional ? stream instanceof TLSSocket : ssl !== false;
+      // The types of pg know only a function, which it takes from version 8.9 on.
+      const client = this.#create({ ssl: !isOptional && ssl, stream: stream as never });
+      try {
+        await client.on('error', () => socket.destroy()).connect();
+        [this.#choice, this.#isSecure] = [choice, isSecure];
+        return client;
+      } catch (error) {
+        // Poolers such as PgBouncer refuse this setting.
+        if (this.#lockTimeout && reasonOf(error).includes('lock_timeout')) {
+          this.#lockTimeout = undefined;
+          continue;
+        }
+        const hasNoTls = ssl && !isSecure;
+        if (Object(error).code !== notAllowed || hasNoTls || others-- === 0) throw error;
+        choice = 1 - choice;
+      }
+    }
+  }
+
+  #create(more: ClientConfig): Client {
+    const { Client, config } = this.#settings;
+    return new Client({ ...config, lock_timeout: this.#lockTimeout, ...more });
+  }
+
+  /** If the server has no TLS, the login goes on over the same connection. pg would hang up. */
+  async #preferTls(socket: Socket, options: ConnectionOptions): Promise<Socket> {
+    const { host, port } = this.#settings.config;
+    socket.setNoDelay().connect(port, host).write(sslRequest);
+    const answer = `${await firstBytes(socket, () => true)}`;
+    if (answer === 'N') return alreadyConnected(socket);
+    if (answer !== 'S') throw new Error('There was an error establishing an SSL connection');
+    const secure = connect({ socket, host, ...(!isIP(host) && { servername: host }), ...options });
+    await once(
+      secure.on('error', () => {}),
+      'secureConnect',
+    );
+    return alreadyConnected(secure);
+  }
+}
+
+/** pg connects each socket that it gets, and waits for the event. */
+function alreadyConnected(socket: Socket): Socket {
+  socket.connect = () => {
+    queueMicrotask(() => socket.resume().emit('connect'));
+    return socket;
+  };
+  return socket;
+}

@@ -1,0 +1,130 @@
+/** Whether a client can be trusted with the next request, judging by its answers and failures. */
+import { Alarm } from '../base/alarm.js';
+import { clock, now } from '../base/clock.js';
+import { longestSilence } from '../stores/shared/pool/connection.js';
+import type { Probe } from './backend.js';
+
+/** A server may refuse every request, when it is full for example. It is pinged at most this often, in milliseconds. */
+const pingPause = 1_000;
+
+export class Health {
+  readonly probe: Probe;
+  /**
+   * - `sound`: the client works.
+   * - `doubtful`: it has failed, and must answer a ping before it gets another request.
+   * - `ailing`: its ping has failed, but requests may still succeed. It gets them until a new client does better.
+   */
+  #state: 'sound' | 'doubtful' | 'ailing' = 'sound';
+  /** The lock whose request has failed, if there is one. */
+  #suspect: string | undefined;
+  /** By the clock of leases, which includes the time for which the process was frozen or suspended. */
+  #heardAt = now();
+  #pingedAt = -Infinity;
+  #answers = 0;
+  #inFlight = 0;
+  #whenUsable: { readonly promise: Promise<void>; resolve(): void } | undefined;
+  #whenUnused: (() => void) | undefined;
+
+  constructor(probe: Probe) {
+    this.probe = probe;
+  }
+
+  get isSilent(): boolean {
+    return now() > this.#heardAt + longestSilence;
+  }
+
+  get isUsable(): boolean {
+    return this.#state !== 'doubtful' && !this.isSilent && !this.probe.isOffline?.();
+  }
+
+  get isSound(): boolean {
+    return this.#state === 'sound' && this.isUsable;
+  }
+
+  get suspect(): string | undefined {
+    return this.#suspect;
+  }
+
+  doubt(lock?: string): void {
+    this.#state = 'doubtful';
+    this.#suspect = lock ?? this.#suspect;
+  }
+
+  /** Lets the client have requests again, although its ping has failed. */
+  tolerate(): void {
+    this.#become('ailing');
+  }
+
+  /** Resolves when the client next becomes usable. */
+  usable(): Promise<void> {
+    if (!this.#whenUsable) {
+      let resolve = () => {};
+      const promise = new Promise<void>((given) => {
+        resolve = given;
+      });
+      this.#whenUsable = { promise, resolve };
+    }
+    return this.#whenUsable.promise;
+  }
+
+  /** Rejects with the error of the ping. An answer counts however late it comes. */
+  async ping(lock: string): Promise<void> {
+    this.#pingedAt = now();
+    try {
+      await Promise.all([this.probe.ping(lock), this.isSilent && this.probe.pingNodes?.()]);
+      this.#become('sound');
+    } catch (error) {
+      if (this.probe.isAnswer(error)) this.tolerate();
+      throw error;
+    }
+  }
+
+  /**
+   * Sends a request. If it fails or gets no answer in time, the client is doubtful, unless the server has answered
+   * another request meanwhile: the cause is then this request, which may be waiting for a transaction.
+   */
+  async send<T>(lock: string, timeout: number, request: () => Promise<T>): Promise<T> {
+    const isSharded = this.probe.pingNodes !== undefined;
+    const answersBefore = this.#answers;
+    const fail = () => {
+      if (isSharded || this.#answers === answersBefore) this.doubt(lock);
+    };
+    // Fires just before the caller's own time limit, so that its next request already finds the client doubtful.
+    const timer = clock.setTimer(fail, timeout, 'idle');
+    this.#inFlight++;
+    try {
+      const answer = await request();
+      this.#answers++;
+      if (isSharded) this.#heardAt = now();
+      else this.#become('sound');
+      return answer;
+    } catch (error) {
+      if (!this.probe.isAnswer(error) || now() >= this.#pingedAt + pingPause) fail();
+      throw error;
+    } finally {
+      clock.clearTimer(timer);
+      if (--this.#inFlight === 0) this.#whenUnused?.();
+    }
+  }
+
+  /** Resolves once the requests in flight have ended, or after `timeout` milliseconds, when no caller waits for them. */
+  async unused(timeout: number): Promise<void> {
+    if (this.#inFlight === 0) return;
+    await new Promise<void>((resolve) => {
+      const alarm = new Alarm(resolve);
+      alarm.setIn(timeout);
+      this.#whenUnused = () => {
+        alarm.cancel();
+        resolve();
+      };
+    });
+  }
+
+  #become(state: 'sound' | 'ailing'): void {
+    this.#state = state;
+    this.#suspect = undefined;
+    this.#heardAt = now();
+    this.#whenUsable?.resolve();
+    this.#whenUsable = undefined;
+  }
+}

@@ -1,0 +1,100 @@
+/** Sends statements through the application's pool of pg, and ends those on the server that get no answer. */
+import { longestTimer } from '../../base/clock.js';
+import { reasonOf } from '../../base/errors.js';
+import { within } from '../../base/time-limit.js';
+import type { Access } from '../shared/sql/connections.js';
+import { type CancellingClient, cancelStatement } from './cancel.js';
+import type { PgClient, PgListener, PostgresQuery } from './clients.js';
+import { isAboutTable, isAnswer } from './errors.js';
+import { type PgSender, preparing } from './prepared.js';
+
+/** A `Pool` of pg, with properties that its types leave out. */
+export interface PgPool extends PgClient {
+  /** The options for its clients, and the class of these. */
+  readonly options?: { readonly max?: number; readonly maxUses?: number };
+  readonly Client: new (options: unknown) => PgListener & CancellingClient;
+  /** How many requests wait for a connection. */
+  readonly waitingCount?: number;
+  connect(): Promise<LentClient>;
+}
+
+interface LentClient extends CancellingClient, PgSender {
+  removeListener(event: 'error', listener: () => void): unknown;
+  /** @param destroy whether the pool closes the connection, instead of lending it again. */
+  release(destroy: boolean): void;
+}
+
+type Statement = Parameters<PgSender['query']>[0];
+
+const allBusy = 'all connections of the pool are busy';
+
+/** @param limit after how many milliseconds without an answer the connection is given up. */
+export function throughPgPool(pool: PgPool, limit: number): Access<PostgresQuery> {
+  return {
+    query: preparing(async (statement) => {
+      try {
+        if (hasOwnQuery(pool)) return await pool.query({ ...statement, query_timeout: limit });
+        return await sendAlone(pool, statement, limit);
+      } catch (error) {
+        // The message of pg for a pool with `connectionTimeoutMillis`.
+        const isBusy = reasonOf(error) === 'timeout exceeded when trying to connect';
+        throw isBusy ? new Error(allBusy, { cause: error }) : error;
+      }
+    }),
+    get connections() {
+      return pool.options?.max;
+    },
+    obstacle() {
+      // Older pools lack this option. Since Node.js 14, they never finish connecting.
+      if (pool.options && !pool.options.maxUses) return 'PostgresStore needs pg 8.0.3 or later';
+      return pool.waitingCount ? allBusy : undefined;
+    },
+  };
+}
+
+/**
+ * Whether the application or a subclass has replaced `query`, which must then get the statements. The pool of Neon
+ * sends them by HTTP. The original is in the same class as `waitingCount`.
+ */
+function hasOwnQuery(pool: object): boolean {
+  let owner = pool;
+  while (owner && !Object.hasOwn(owner, 'query')) owner = Object.getPrototypeOf(owner);
+  return !owner || !Object.hasOwn(owner, 'waitingCount');
+}
+
+/** Keeps the connection from the application until the statement has ended, or has been cancelled. */
+async function sendAlone(pool: PgPool, statement: Statement, limit: number) {
+  const client = await pool.connect();
+  let isLost = false;
+  const onError = () => {
+    isLost = true;
+  };
+  client.on('error', onError);
+  const giveBack = (destroy: boolean) => {
+    client.release(destroy);
+    client.removeListener('error', onError);
+  };
+  try {
+    // Overrides the application's `query_timeout`, from pg 8.13 on. Older versions have no limit for one statement.
+    const sent = client.query({ ...statement, query_timeout: Math.min(2 * limit, longestTimer) });
+    const result = await within(limit, 'no answer', sent, 'idle');
+    giveBack(false);
+    return result;
+  } catch (error) {
+    if (isAnswer(error) || isLost) giveBack(isLost || !isAboutTable(error));
+    else void cancel(pool, client, limit).then(() => giveBack(true));
+    throw error;
+  }
+}
+
+/** Never rejects. */
+async function cancel(pool: PgPool, client: LentClient, limit: number): Promise<void> {
+  let messenger: CancellingClient | undefined;
+  try {
+    messenger = new pool.Client(pool.options);
+    await within(limit, 'not cancelled', cancelStatement(client, messenger), 'idle');
+  } catch {
+    // The server cannot be reached. It ends the statement when it notices that the connection is closed.
+  }
+  messenger?.connection?.stream?.destroy();
+}

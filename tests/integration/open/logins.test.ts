@@ -1,0 +1,96 @@
+/** What a login costs the server: one connection, which ends with a goodbye. And credentials are fetched only once. */
+import assert from 'node:assert/strict';
+import { createServer } from 'node:http';
+import { test } from 'node:test';
+import { locked } from 'dlock-js';
+import { openStore } from 'dlock-js/open';
+import { createConnection } from 'mysql2/promise';
+import { eventually } from '../../../src/testing/fixture.js';
+import { dlock } from '../../support/command.js';
+import { passOn, startProxy } from '../../support/proxy/proxy.js';
+import { listenOnFreePort } from '../../support/servers/ports.js';
+import { startPostgres } from '../../support/servers/postgres.js';
+import { startMysql } from '../../support/servers.js';
+import { starts } from './backends.js';
+
+for (const [name, start, path] of [
+  ['PostgreSQL', () => startPostgres(), ''],
+  ['MySQL', () => startMysql(['--skip-ssl']), '/mysql'],
+] as const) {
+  test(`${name} without TLS: each login is one connection, also if it is refused`, async () => {
+    await using server = await start();
+    let connections = 0;
+    await using proxy = await startProxy(server.port, (link) => {
+      connections++;
+      passOn(link);
+    });
+    const url = server.url.replace(`${server.port}`, `${proxy.port}`) + path;
+    await using stranger = await openStore(url.replace(/\/\/\w+@/, '//stranger:dummy@'), {
+      timeout: '1m',
+    });
+    for (let tries = 0; tries < 3; tries++)
+      await assert.rejects(stranger.extend('job', 'nobody', 1), /stranger/);
+    assert.equal(connections, 3);
+    await using store = await openStore(url, { timeout: '1m' });
+    assert.equal(await store.extend('job', 'nobody', 1), false);
+    assert.equal(connections, 4);
+  });
+}
+
+test('MySQL counts no aborted connection of a store that is closed, or of the command', async () => {
+  await using server = await startMysql(['--skip-ssl']);
+  await using admin = await createConnection(server.url);
+  const status = async (pattern: string) =>
+    (await admin.query(`SHOW GLOBAL STATUS LIKE '${pattern}'`))[0];
+  const areGone = async () => Object(await status('Threads_connected'))[0].Value === '1';
+  await eventually('the connections of the start have ended', areGone);
+  const before = await status('Aborted_c%');
+  const url = `${server.url}/mysql`;
+  const store = await openStore(url, { timeout: '1m' });
+  await Promise.all([...'abcdefgh'].map((name) => locked(store, name, () => {})));
+  await store.close();
+  for (const args of [['job', '--', 'true'], ['--status']]) {
+    assert.equal((await dlock(args, { store: url })).exitCode, 0);
+  }
+  await eventually('the connections have ended', areGone);
+  assert.deepEqual(await status('Aborted_c%'), before);
+});
+
+test('DynamoDB: new connections use the credentials that the store has fetched', async (t) => {
+  const {
+    url,
+    routes: [route],
+  } = await starts.DynamoDB();
+  let fetches = 0;
+  const agent = createServer((_, response) => {
+    fetches++;
+    const Expiration = new Date(Date.now() + 3_600_000).toISOString();
+    response.end(
+      JSON.stringify({ AccessKeyId: 'none', SecretAccessKey: 'none', Token: 'none', Expiration }),
+    );
+  });
+  const { env } = process;
+  t.after(() => {
+    process.env = env;
+    agent.close();
+    return route.close();
+  });
+  process.env = {
+    AWS_CONTAINER_CREDENTIALS_FULL_URI: `http://127.0.0.1:${await listenOnFreePort(agent)}/`,
+    AWS_CONFIG_FILE: '/dev/null',
+    AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
+    AWS_EC2_METADATA_DISABLED: 'true',
+  };
+  await using store = await openStore(url, { timeout: '1m' });
+  const answers = () =>
+    store.release('job', 'nobody').then(
+      () => true,
+      () => false,
+    );
+  assert.ok(await answers());
+  route.refuse();
+  assert.ok(!(await answers()));
+  route.accept();
+  await eventually('it reconnects', answers);
+  assert.equal(fetches, 1);
+});
