@@ -74,8 +74,11 @@ export class RedisClients {
     const { address } = url;
     const socket = { ...address, ...this.#socket('host' in address ? address.host : '') };
     const options = { ...this.#options, database, socket };
-    const isUngreeted = this.#isVersion4 && database === 0 && !this.#settings.login.password;
-    return this.#open(this.#redis.createClient, options, isUngreeted ? pingWhenReady : undefined);
+    return this.#open(
+      this.#redis.createClient,
+      options,
+      this.#mayCrash ? pingWhenReady : undefined,
+    );
   }
 
   async #toCluster(): Promise<Client> {
@@ -84,8 +87,12 @@ export class RedisClients {
     return this.#open(this.#redis.createCluster, {
       ...this.#protocol,
       rootNodes: [{ socket: node }],
-      // READONLY changes nothing on a master. It takes the place of the ping in `pingWhenReady`.
-      defaults: { ...this.#options, socket: this.#socket(node.host), readonly: this.#isVersion4 },
+      // The nodes cannot be given `pingWhenReady`. From 4.6.11 on, CLIENT SETINFO does the same, and may fail.
+      defaults: {
+        ...this.#options,
+        socket: this.#socket(node.host),
+        disableClientInfo: !this.#mayCrash,
+      },
       // This is the only way to give each node the TLS options for its own name.
       nodeAddressMap: (address: string) => {
         const [, host = '', port] = /^(.*):(\d+)$/.exec(address) ?? [];
@@ -154,8 +161,11 @@ export class RedisClients {
     return client;
   }
 
-  get #isVersion4(): boolean {
-    return !this.#redis.createSentinel;
+  /** See `pingWhenReady`. With a password or a database, a command is waiting anyway. */
+  get #mayCrash(): boolean {
+    const { database, login } = this.#settings;
+    const isVersion4 = !this.#redis.createSentinel;
+    return isVersion4 && database === 0 && !login.password;
   }
 
   get #protocol() {
