@@ -36,6 +36,8 @@ jobs:
             run: npm run stress -- crashes
           - what: soak
             run: npm run stress -- soak
+          - what: weather
+            run: npm run stress -- weather --seed ${{ github.run_number }}
           - what: simulation
             run: npm run stress -- simulation ${{ github.run_number }}
           - what: mutants

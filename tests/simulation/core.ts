@@ -200,7 +200,7 @@ function noTimer(): never {
 }
 
 /** Applies a mutant. Fails unless its text occurs exactly once: a mutant without a change would prove nothing. */
-function mutating({ file, text, replacement }: Mutant): Plugin {
+export function mutating({ file, text, replacement }: Mutant): Plugin {
   return {
     name: 'mutating',
     setup({ onLoad, onEnd }) {

@@ -8,6 +8,7 @@ const runs: Record<string, string> = {
   soak: 'chaos/soak.ts',
   failover: 'chaos/failover.ts',
   crashes: 'chaos/crashes.ts',
+  weather: 'weather/main.ts',
   scale: 'scale/main.ts',
 };
 

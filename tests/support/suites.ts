@@ -39,12 +39,14 @@ const nightly = [
   'tests/integration/stores/file/model.test.ts',
   'tests/stress/chaos/chaos.test.ts',
   'tests/stress/scale/scale.test.ts',
+  'tests/stress/weather/mutants.test.ts',
   // Rare clients and settings.
   'tests/integration/stores/mysql/failover.test.ts',
   'tests/integration/stores/postgres/failover.test.ts',
   'tests/integration/stores/postgres/pglite.test.ts',
   'tests/integration/stores/redis/clients.test.ts',
   'tests/integration/stores/shared/client-settings.test.ts',
+  'tests/package/client-versions.test.ts',
   // Cases that other files run on a simpler server, or through the library instead of the command.
   'tests/integration/cli/once.test.ts',
   'tests/integration/cli/quorum.test.ts',
@@ -62,6 +64,7 @@ const nightly = [
 /** These files start first. If a long file started last, the run would wait for that file alone. */
 const longest = [
   'tests/stress/chaos/chaos.test.ts',
+  'tests/stress/weather/weather.test.ts',
   'tests/integration/cli/on-call.test.ts',
   'tests/integration/docs/code-blocks.test.ts',
   'tests/integration/docs/guide.test.ts',
@@ -69,7 +72,6 @@ const longest = [
   'tests/integration/stores/redis/cluster.test.ts',
   'tests/integration/stores/mongodb/store.test.ts',
   'tests/integration/faults/lost-replies.test.ts',
-  'tests/integration/open/recovery.test.ts',
   'tests/integration/stores/dynamodb/store.test.ts',
   'tests/integration/schedule/failures.test.ts',
   'tests/integration/stores/redis/sentinel.test.ts',

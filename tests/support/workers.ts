@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { buildSync } from 'esbuild';
+import { type BuildOptions, build, buildSync, type Plugin } from 'esbuild';
 import { temporaryDirectory } from './servers/directories.js';
 
 const workers = new Set<ChildProcess>();
@@ -22,7 +22,11 @@ export function startWorker(file: URL, ...args: string[]): ChildProcess {
 }
 
 export function forkWorker(file: URL, args: string[], options: ForkOptions = {}): ChildProcess {
-  const worker = fork(compile(file), args, { execArgv: [], ...options });
+  return forkCompiled(compile(file), args, options);
+}
+
+export function forkCompiled(path: string, args: string[], options: ForkOptions): ChildProcess {
+  const worker = fork(path, args, { execArgv: [], ...options });
   workers.add(worker);
   worker.once('exit', () => workers.delete(worker));
   return worker;
@@ -45,13 +49,26 @@ export function compile(file: URL): string {
 }
 
 function bundle(source: string): string {
+  const { options, path } = buildOf(source);
+  buildSync(options);
+  return path;
+}
+
+/** The same as `compile`, with plugins of esbuild, which may change the sources. */
+export async function compileWith(file: URL, plugins: Plugin[]): Promise<string> {
+  const { options, path } = buildOf(fileURLToPath(file));
+  await build({ ...options, plugins });
+  return path;
+}
+
+function buildOf(source: string): { options: BuildOptions; path: string } {
   const home = packageOf(source);
   const cache = join(home, 'node_modules/.cache');
   mkdirSync(cache, { recursive: true });
   // Files in this directory find the same packages as the source.
   const directory = temporaryDirectory(cache);
   const name = basename(source, extname(source));
-  buildSync({
+  const options: BuildOptions = {
     entryPoints: { [name]: source },
     outdir: directory,
     outExtension: { '.js': '.mjs' },
@@ -63,8 +80,8 @@ function bundle(source: string): string {
     platform: 'node',
     target: 'node20.11',
     tsconfig: join(home, 'tsconfig.json'),
-  });
-  return join(directory, `${name}.mjs`);
+  };
+  return { options, path: join(directory, `${name}.mjs`) };
 }
 
 /** Compiles a module of `tests/support`, and returns a URL that plain Node.js can import. */

@@ -1,0 +1,220 @@
+/**
+ * One life of an opened store: spells of bad weather, each followed by calm until the store has recovered. It checks
+ * five invariants:
+ *
+ * - `safety`: the process does not crash, a rival never gets a lock that is held, and a free lock is never called held.
+ * - `harm`: while the store has a connection that works, no request fails.
+ * - `appetite`: the store opens few connections in bad weather, does not grow at a stalled server, and opens almost none
+ *   in calm weather.
+ * - `recovery`: two timeouts after a spell, all requests succeed, and a waiting caller gets its lock.
+ * - `end`: closed sockets can be collected. `close()` takes two timeouts at most, and the process ends within two more.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { acquire, type LockStore, tryAcquire } from 'dlock-js';
+import type { Mutant } from '../../simulation/core.js';
+import { randomFrom } from '../../simulation/world.js';
+import { open } from '../../support/every-store.js';
+import { Network, type NetworkWeather, networkWeathers } from './network.js';
+import { isSheltered, isStalling, type Plan, type Spell } from './plan.js';
+import { type Server, type ServerWeather, serverKinds } from './servers.js';
+import { Crash, Subject } from './subject.js';
+
+export type Invariant = 'safety' | 'harm' | 'appetite' | 'recovery' | 'end';
+
+export interface Violation {
+  readonly invariant: Invariant;
+  readonly seen: string;
+}
+
+/** In milliseconds: twice the default `timeout`, and a margin for a busy machine. */
+const twoTimeouts = 2 * 5_000 + 3_000;
+const roundPause = 250;
+
+const limits = {
+  /** In bad weather: at its start, and then in each second. The aim is two, and a waiting caller has its own connection. */
+  firstDials: 12,
+  dialsPerSecond: 3.5,
+  /** In eight calm rounds of one caller. */
+  calmDials: 3,
+  retainedSockets: 12,
+};
+
+/** Resolves to the violations. A life ends with the first spell that has any. */
+export async function live(plan: Plan, mutant?: Mutant): Promise<Violation[]> {
+  await using server: Server = await serverKinds[plan.store].start();
+  const network = new Network(randomFrom(plan.seed));
+  await using proxy = await network.listen(server.port, plan.delay);
+  await using rival = await open(server.rivalUrl, { timeout: '30s' });
+  using subject = await Subject.start(
+    server.url.replace(`:${server.port}`, `:${proxy.port}`),
+    mutant,
+  );
+  return await new Life(plan, { server, network, rival, subject }).run();
+}
+
+interface Parties {
+  readonly server: Server;
+  readonly network: Network;
+  /** A store with a direct connection. */
+  readonly rival: LockStore;
+  readonly subject: Subject;
+}
+
+class Life {
+  readonly #plan: Plan;
+  readonly #parties: Parties;
+  readonly #violations: Violation[] = [];
+  #when = 'at the start';
+
+  constructor(plan: Plan, parties: Parties) {
+    this.#plan = plan;
+    this.#parties = parties;
+  }
+
+  async run(): Promise<Violation[]> {
+    const { spells } = this.#plan;
+    try {
+      await this.#parties.subject.tell('hold', 'held');
+      for (const [index, spell] of spells.entries()) {
+        this.#when = `spell ${index + 1}, ${JSON.stringify(spell)}`;
+        await (index < spells.length - 1
+          ? this.#outlast(spell, `awaited ${index}`)
+          : this.#closeIn(spell));
+        if (this.#violations.length > 0) break;
+      }
+    } catch (error) {
+      if (!(error instanceof Crash)) throw error;
+      this.#violate('safety', `the process has crashed: ${error.message}`);
+    }
+    return this.#violations;
+  }
+
+  async #outlast(spell: Spell, awaited: string): Promise<void> {
+    const { network, rival, subject } = this.#parties;
+    const blocker = spell.hasWaiter ? await acquire(rival, awaited, { ttl: '10m' }) : undefined;
+    let isServed = false;
+    const served = blocker && subject.tell('waitFor', awaited);
+    served?.then(() => (isServed = true)).catch(() => {});
+    const rounds = await this.#endure(spell);
+    await this.#change(spell, 'end');
+    const [results] = await Promise.all([Promise.all(rounds), this.#recover()]);
+    const errors = results.flat();
+    if (isSheltered(spell) && errors.length > 0) {
+      this.#violate('harm', `${errors.length} requests have failed: ${errors[0]}`);
+    }
+    if (isServed) this.#violate('safety', "a waiting caller got the rival's lock");
+    await blocker?.release();
+    if (served && !(await endsInTime(served)))
+      this.#violate('recovery', 'the waiting caller does not get the free lock');
+    if ((await tryAcquire(rival, 'held')) && (await subject.tell('isHolding'))) {
+      this.#violate('safety', 'the rival got the lock that the process holds');
+    }
+    if (this.#violations.length > 0) return;
+    network.resetSilent();
+    await this.#recover();
+    await subject.tell('settle');
+    await this.#rest();
+  }
+
+  /** Begins the spell, and keeps up its load. Resolves to the rounds, some of which may still be pending. */
+  async #endure(spell: Spell): Promise<Promise<string[]>[]> {
+    const { network, subject } = this.#parties;
+    if (spell.isAfterSilence) await subject.tell('skipMinute');
+    const before = await this.#connections();
+    const [start, dials] = [performance.now(), network.dials];
+    await this.#change(spell, 'begin');
+    const rounds: Promise<string[]>[] = [];
+    const counts: number[] = [];
+    for (const end = performance.now() + spell.duration; performance.now() < end; ) {
+      rounds.push(this.#round(spell.callers));
+      await sleep(roundPause);
+      counts.push(await this.#connections());
+    }
+    // The weather of a server takes a moment to begin, in which the pool may still grow.
+    const allowed = Math.max(2, before, counts[0] ?? 0) + serverKinds[this.#plan.store].growth;
+    if (isStalling(spell) && Math.max(...counts) > allowed) {
+      this.#violate(
+        'appetite',
+        `the connections have grown from ${before} to ${Math.max(...counts)}`,
+      );
+    }
+    const [seconds, made] = [(performance.now() - start) / 1_000, network.dials - dials];
+    // If connections work for a while, the store may open as many as its load needs.
+    const canGrow =
+      isStalling(spell) || spell.weather === 'flapping' || spell.weather === 'forgotten';
+    if (!canGrow && made > before + limits.firstDials + limits.dialsPerSecond * seconds) {
+      this.#violate('appetite', `${made} new connections in ${seconds.toFixed(1)} s`);
+    }
+    return rounds;
+  }
+
+  /** Makes rounds until three in a row succeed. */
+  async #recover(): Promise<void> {
+    const deadline = performance.now() + twoTimeouts;
+    for (let successes = 0; successes < 3; await sleep(roundPause)) {
+      const isLate = performance.now() > deadline;
+      const [error] = await this.#round(3);
+      if (error && isLate) return this.#violate('recovery', error);
+      successes = error ? 0 : successes + 1;
+    }
+  }
+
+  async #rest(): Promise<void> {
+    const { network } = this.#parties;
+    const { dials } = network;
+    for (let round = 0; round < 8; round++) {
+      const [error] = await this.#round(1);
+      if (error) return this.#violate('recovery', `in calm weather: ${error}`);
+      await sleep(roundPause / 2);
+    }
+    const made = network.dials - dials;
+    if (made > limits.calmDials)
+      this.#violate('appetite', `${made} new connections in calm weather`);
+  }
+
+  async #closeIn(spell: Spell): Promise<void> {
+    const { subject } = this.#parties;
+    const retained = await subject.tell('countRetained');
+    if (retained > limits.retainedSockets)
+      this.#violate('end', `${retained} closed sockets cannot be collected`);
+    await this.#endure(spell);
+    if (!(await endsInTime(subject.tell('close')))) this.#violate('end', 'close() does not end');
+    else if (!(await endsInTime(subject.letEnd())))
+      this.#violate('end', 'the process does not end after close()');
+    await this.#change(spell, 'end');
+  }
+
+  #round(callers: number): Promise<string[]> {
+    const round = this.#parties.subject.tell('round', callers).then((errors) => {
+      const untrue = errors.find((error) => /called held/.test(error));
+      if (untrue) this.#violate('safety', untrue);
+      return errors;
+    });
+    round.catch(() => {}); // the next order reports a crash, too
+    return round;
+  }
+
+  async #change({ weather }: Spell, step: 'begin' | 'end'): Promise<void> {
+    const { network, server } = this.#parties;
+    if (!networkWeathers.includes(weather as NetworkWeather))
+      return server.change(weather as ServerWeather, step);
+    network.set(step === 'begin' ? (weather as NetworkWeather) : undefined);
+  }
+
+  /** As the network or the server counts them, whichever has more. */
+  async #connections(): Promise<number> {
+    const { network, server } = this.#parties;
+    return Math.max(network.open, (await server.sessions?.()) ?? 0);
+  }
+
+  #violate(invariant: Invariant, seen: string): void {
+    if (this.#violations.some((violation) => violation.invariant === invariant)) return;
+    this.#violations.push({ invariant, seen: `${seen} (${this.#when})` });
+  }
+}
+
+/** Rejects if `result` does. */
+function endsInTime(result: Promise<unknown>): Promise<boolean> {
+  const late = sleep(twoTimeouts, false, { ref: false });
+  return Promise.race([result.then(() => true), late]);
+}

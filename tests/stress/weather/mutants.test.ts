@@ -1,0 +1,17 @@
+/** Shows that each invariant of the weather test can fail. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { live } from './life.js';
+import { weatherMutants } from './mutants.js';
+
+describe('the weather test notices', { concurrency: true }, () => {
+  for (const mutant of weatherMutants) {
+    const { name, store, weather, duration = 20_000, breaks, seen } = mutant;
+    test(name, async () => {
+      const spells = [duration, 0].map((duration) => ({ weather, duration, callers: 8 }));
+      const violations = await live({ store, seed: 1, delay: 10, spells }, mutant);
+      const violation = violations.find(({ invariant }) => invariant === breaks);
+      assert.match(violation?.seen ?? 'nothing', seen, JSON.stringify(violations));
+    });
+  }
+});

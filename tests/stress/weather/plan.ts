@@ -1,0 +1,54 @@
+/** The plan of a life: its spells of bad weather, and the load in each. A seed fixes the plan, but not the timing. */
+import { randomFrom } from '../../simulation/world.js';
+import { type NetworkWeather, networkWeathers } from './network.js';
+import { type ServerWeather, type StoreName, serverKinds } from './servers.js';
+
+export type Weather = NetworkWeather | ServerWeather;
+
+export interface Spell {
+  readonly weather: Weather;
+  /** In milliseconds. */
+  readonly duration: number;
+  /** How many callers take a lock at once, four times a second. */
+  readonly callers: number;
+  /** Whether a caller waits for a lock that becomes free after the spell. */
+  readonly hasWaiter?: boolean;
+  /** Whether the process was frozen for a minute before the spell. */
+  readonly isAfterSilence?: boolean;
+}
+
+export interface Plan {
+  readonly store: StoreName;
+  readonly seed: number;
+  /** Is added to each round trip, in milliseconds. */
+  readonly delay: number;
+  /** The store is closed during the last one. */
+  readonly spells: readonly Spell[];
+}
+
+export function planOf(store: StoreName, seed: number, spells: number): Plan {
+  const random = randomFrom(seed * 100 + Object.keys(serverKinds).indexOf(store));
+  const pick = <T>(...choices: T[]) => choices[Math.floor(random() * choices.length)] as T;
+  const spell = (): Spell => {
+    const isAfterSilence = random() < 0.3;
+    return {
+      weather: pick<Weather>(...networkWeathers, ...serverKinds[store].weathers),
+      duration: pick(2_000, 8_000, 8_000, 14_000),
+      callers: pick(1, 1, 3, 8),
+      hasWaiter: !isAfterSilence && random() < 0.4,
+      isAfterSilence,
+    };
+  };
+  return { store, seed, delay: pick(0, 10), spells: Array.from({ length: spells }, spell) };
+}
+
+/** Whether the store has, or can get, a connection that works throughout the spell. */
+export function isSheltered({ weather, isAfterSilence }: Spell): boolean {
+  if (weather === 'forgotten') return isAfterSilence === true;
+  return ['refused', 'ignored', 'full', 'new password'].includes(weather);
+}
+
+/** Whether the server takes requests, but answers none about locks. */
+export function isStalling({ weather }: Spell): boolean {
+  return ['stalled', 'slow', 'locked', 'no standby'].includes(weather);
+}
