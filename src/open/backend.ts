@@ -45,6 +45,8 @@ export interface Driver {
   readonly template: LockStore;
   /** Remedies for errors that a mistake in this URL causes. They apply until the store has answered a request. */
   readonly advice?: readonly Advice[];
+  /** The paths of the files that a client reads once, when it is created. */
+  readonly certificateFiles?: readonly (string | undefined)[];
   /** Creates a new client, with the certificate files as they are now. */
   connect(context: ClientContext): Promise<Connection>;
   transactionOf?(session: object): Query;

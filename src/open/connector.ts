@@ -6,7 +6,7 @@
  * 2. If it does not answer soon, a new client is created beside it. That reads the certificate files, resolves the host
  *    names and finds the nodes of a cluster anew.
  * 3. The new client takes over only if it answers first.
- * 4. While the server fails, there is about one new client a second.
+ * 4. While the server fails, the old client and new ones together try about twice a second.
  */
 import { clock, pause } from '../base/clock.js';
 import { outsideCallers } from '../base/context.js';
@@ -19,9 +19,10 @@ import type { ClientContext, Connection, Driver } from './backend.js';
 import { UnusableStore } from './client.js';
 import { Health } from './health.js';
 import { OwnClient } from './own-client.js';
+import { watchForRenewal } from './tls.js';
 
-/** The pauses between new clients, in milliseconds. The old client may be trying to connect, too. */
-const newPauses = () => growingPauses(50, 1_000);
+/** The pauses between new clients, in milliseconds. */
+const newPauses = () => growingPauses(50, 600);
 
 interface Connected {
   readonly client: OwnClient;
@@ -87,6 +88,11 @@ export class Connector {
     return connection;
   }
 
+  /** The connection of a watch could not be opened. */
+  watchFailed(): void {
+    this.#current?.health?.checkCertificates();
+  }
+
   /** The current connection, whose client stays open even if it is replaced. @throws UnusableStore. */
   async lend(): Promise<Connection> {
     const { client, connection } = this.#current ?? (await this.#connect());
@@ -114,8 +120,9 @@ export class Connector {
     const { result, lock: asked } = this.#check;
     if (!health.probe.pingNodes) return result;
     // In a cluster, a node that has failed must not hold up the locks on other nodes.
-    if (lock !== asked && !health.isSilent) return old;
-    return within(this.timeout / 2, 'no answer', result).catch(() => old);
+    const isElsewhere = lock !== asked && !health.isSilent;
+    const others = isElsewhere ? [health.probe.ping(lock).then(() => old)] : [];
+    return within(this.timeout / 2, 'no answer', Promise.any([result, ...others])).catch(() => old);
   }
 
   #beginCheck(old: Connected, health: Health, lock: string) {
@@ -169,7 +176,9 @@ export class Connector {
     if (old?.health?.isSound) return old;
     this.#assertOpen();
     this.#pauses ??= newPauses();
-    this.#nextClientAt = clock.monotonic() + this.#pauses.next().value;
+    // The ping of the old client may have opened a connection, too.
+    const tries = old && !old.health?.probe.isOffline?.() ? 2 : 1;
+    this.#nextClientAt = clock.monotonic() + tries * this.#pauses.next().value;
     const client = new OwnClient();
     this.#clients.add(client);
     let reported: unknown;
@@ -181,7 +190,7 @@ export class Connector {
     };
     try {
       const connecting = this.#open(client, failed, lock);
-      return this.#adopt(await within(this.#timeLimit, 'not connected', connecting));
+      return this.#adopt(await within(this.#timeLimit, 'not connected', connecting, 'idle'));
     } catch (error) {
       const failure = unusable(error, reported);
       failed(reported ?? error);
@@ -196,6 +205,7 @@ export class Connector {
     lock?: string,
   ): Promise<Connected> {
     let health: Health | undefined;
+    const areFilesRenewed = watchForRenewal(this.#driver.certificateFiles);
     const connection = await this.#driver.connect({
       timeLimit: this.#timeLimit,
       isFirst: !this.#current,
@@ -203,10 +213,11 @@ export class Connector {
       failed,
       lost(cause) {
         failed(cause);
+        health?.checkCertificates();
         health?.doubt();
       },
     });
-    health = connection.probe && new Health(connection.probe);
+    health = connection.probe && new Health(connection.probe, areFilesRenewed);
     if (lock === undefined) return { client, connection, health };
     await health?.ping(lock).catch((error) => {
       // An error from the server is better than no answer, but no reason to give up a client that answers.

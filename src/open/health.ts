@@ -9,10 +9,12 @@ const pingPause = 1_000;
 
 export class Health {
   readonly probe: Probe;
+  readonly #areFilesRenewed: () => boolean;
+  #isOutdated = false;
   /**
    * - `sound`: the client works.
    * - `doubtful`: it has failed, and must answer a ping before it gets another request.
-   * - `ailing`: its ping has failed, but requests may still succeed. It gets them until a new client does better.
+   * - `ailing`: its ping has failed, or it is outdated, but requests may still succeed. It gets them until a new client does better.
    */
   #state: 'sound' | 'doubtful' | 'ailing' = 'sound';
   /** The lock whose request has failed, if there is one. */
@@ -25,8 +27,10 @@ export class Health {
   #whenUsable: { readonly promise: Promise<void>; resolve(): void } | undefined;
   #whenUnused: (() => void) | undefined;
 
-  constructor(probe: Probe) {
+  /** @param areFilesRenewed whether the certificate files have changed since the client read them. */
+  constructor(probe: Probe, areFilesRenewed: () => boolean) {
     this.probe = probe;
+    this.#areFilesRenewed = areFilesRenewed;
   }
 
   get isSilent(): boolean {
@@ -48,6 +52,12 @@ export class Health {
   doubt(lock?: string): void {
     this.#state = 'doubtful';
     this.#suspect = lock ?? this.#suspect;
+  }
+
+  /** A further connection has failed. If the certificates have been renewed, only a new client can open one. */
+  checkCertificates(): void {
+    this.#isOutdated ||= this.#areFilesRenewed();
+    if (this.#isOutdated) this.doubt();
   }
 
   /** Lets the client have requests again, although its ping has failed. */
@@ -95,7 +105,8 @@ export class Health {
     try {
       const answer = await request();
       this.#answers++;
-      if (isSharded) this.#heardAt = now();
+      // A server that refuses writes still answers a release that has nothing to do.
+      if (isSharded || this.#state === 'ailing') this.#heardAt = now();
       else this.#become('sound');
       return answer;
     } catch (error) {
@@ -121,7 +132,7 @@ export class Health {
   }
 
   #become(state: 'sound' | 'ailing'): void {
-    this.#state = state;
+    this.#state = this.#isOutdated ? 'ailing' : state;
     this.#suspect = undefined;
     this.#heardAt = now();
     this.#whenUsable?.resolve();

@@ -131,7 +131,10 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     const { store, pool } = await this.#connector.connect(name);
     // The connection for notifications takes over the settings of the pool's last login.
     if (pool && !pool.isConnected) await pool.connect();
-    return this.#watches.add(store, name, wake);
+    return this.#watches.add(store, name, wake).catch((error) => {
+      this.#connector.watchFailed();
+      throw error;
+    });
   }
 
   /** Changes the message in place, so that the error keeps its class and its code. */

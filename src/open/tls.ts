@@ -38,3 +38,16 @@ export function tlsFiles(
     }
   };
 }
+
+/** Returns a function that tells whether any of the files has changed since now. */
+export function watchForRenewal(paths: readonly (string | undefined)[] = []): () => boolean {
+  const read = (path: string | undefined) => {
+    try {
+      return path && readFileSync(path, 'base64');
+    } catch {
+      return undefined; // the next client reports it
+    }
+  };
+  const before = paths.map(read);
+  return () => paths.some((path, index) => read(path) !== before[index]);
+}

@@ -4,6 +4,7 @@
  * the driver has connections. To get another one, it sends a ping while all of them are busy.
  */
 import type { Collection, Db } from 'mongodb';
+import { clock } from '../../base/clock.js';
 import type { MongoCollection } from '../../stores/mongodb/index.js';
 import { abortAfter } from '../../stores/shared/abort-after.js';
 import type { PooledConnection } from '../../stores/shared/pool/connection.js';
@@ -14,12 +15,17 @@ import type { Probe } from '../backend.js';
 /** MongoDB's code for a server that is not the primary. */
 const notWritablePrimary = 10107;
 
+/** For how many milliseconds all watches share one try for a second connection. */
+const sparePause = 1_000;
+
 export class MongoLocks implements MongoCollection, Probe {
   /** `MongoStore` reads the client's settings and state from it. */
   readonly db: Db;
   readonly #collection: MongoCollection;
   readonly #connectTimeout: number;
   readonly #pool: Pool<PooledConnection>;
+  /** The last try for a second connection. `until` is by the monotonic clock. */
+  #spare: { readonly opened: Promise<void>; readonly until: number } | undefined;
 
   constructor(db: Db, collection: Collection, timeout: number, connectTimeout: number) {
     this.db = db;
@@ -29,13 +35,7 @@ export class MongoLocks implements MongoCollection, Probe {
       ping: () => this.#hello(),
       judge: (error) => (this.isAnswer(error) ? 'working' : 'broken'),
     };
-    // A request waits in the server while a transaction has its document. Other locks need further connections then.
-    this.#pool = new Pool(() => place, {
-      ...generousSizes,
-      usual: Infinity,
-      timeout,
-      connectTimeout,
-    });
+    this.#pool = new Pool(() => place, { ...generousSizes, timeout, connectTimeout });
   }
 
   findOneAndUpdate(filter: object, update: object[], options: object): Promise<unknown> {
@@ -55,7 +55,14 @@ export class MongoLocks implements MongoCollection, Probe {
   }
 
   /** Resolves once the driver has a second connection. A change stream must not take the one that renewals need. */
-  async openSpare(): Promise<void> {
+  ensureSpare(): Promise<void> {
+    if (!this.#spare || clock.monotonic() >= this.#spare.until) {
+      this.#spare = { opened: this.#openSpare(), until: clock.monotonic() + sparePause };
+    }
+    return this.#spare.opened;
+  }
+
+  async #openSpare(): Promise<void> {
     let second: Promise<unknown> | undefined;
     await this.#pool.use(() => {
       const first = this.#hello();

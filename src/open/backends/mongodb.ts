@@ -62,10 +62,12 @@ export const mongodb: Backend = {
     const template = storeOver(unused);
     return {
       template,
+      certificateFiles: [parameters.tlsCAFile, parameters.tlsCertificateKeyFile],
       async connect({ timeLimit, isFirst, atClose, failed, lost }) {
         const client = createClient({
           serverSelectionTimeoutMS: timeLimit,
-          connectTimeoutMS: timeLimit,
+          // For each step of a login. `close` cannot end a login, which keeps the process alive meanwhile.
+          connectTimeoutMS: Math.min(timeLimit, Math.max(2 * template.timeout, 2_000)),
           // While there is no primary, the driver connects to each server this often. Its default is twice a second.
           minHeartbeatFrequencyMS: 1_000,
           // Newer drivers would try each refused connection three times.
@@ -76,6 +78,10 @@ export const mongodb: Backend = {
         const locks = new MongoLocks(database, direct, template.timeout, timeLimit);
         atClose(() => Promise.all([locks.close(), close(client, graceOf(template.timeout))]));
         client.on('serverHeartbeatFailed', ({ failure }) => failed(failure));
+        client.on('connectionCheckOutFailed', (event) => {
+          if (event.reason === 'connectionError')
+            lost(Object(event).error ?? new Error('a connection was refused'));
+        });
         client.on('topologyDescriptionChanged', ({ newDescription }) => {
           // The driver would look for a primary for a whole timeout, with the certificates that it has read before.
           const servers = [...newDescription.servers.values()];
@@ -86,7 +92,7 @@ export const mongodb: Backend = {
         if (createTable && isFirst) await direct.createIndexes(indexes()).catch(unlessHarmless);
         const store = new (class extends MongoStore {
           override async watch(name: string, wake: (news?: News) => void) {
-            await locks.openSpare();
+            await locks.ensureSpare();
             return super.watch(name, wake);
           }
         })(locks, options);

@@ -28,6 +28,8 @@ export interface RedisSettings {
   readonly database: number;
   readonly tls: TlsOf;
   readonly nodes: KnownNodes;
+  /** That of the store, in milliseconds. */
+  readonly timeout: number;
 }
 
 /** How often a client pings its sentinel, in milliseconds. A silent sentinel would not tell it about a new master. */
@@ -192,7 +194,8 @@ export class RedisClients {
       if (this.#state === 'connecting') onRefused?.(cause);
       if (this.#state !== 'connected') return giveUp(retries, cause);
       lost(cause ?? new Error('the connection was lost'));
-      return spread(Math.min(50 * 4 ** retries, 3_000));
+      // The pause keeps the process alive, even after the client is closed.
+      return spread(Math.min(50 * 4 ** retries, Math.max(this.#settings.timeout, 1_000), 3_000));
     };
     return {
       ...this.#settings.tls(host),

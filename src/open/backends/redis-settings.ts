@@ -6,7 +6,8 @@ import { UsageError } from '../errors.js';
 import { tlsFiles } from '../tls.js';
 import { type Credentials, checkChoices, type StoreUrl } from '../url.js';
 
-const files = ['cacert', 'cert', 'key'] as const;
+/** The parameters that name the certificate files. */
+export const files = ['cacert', 'cert', 'key'] as const;
 
 /** The parameters by which other tools turn the check of the certificate on or off, and their values in lower case. */
 const checks: Readonly<Record<string, { on: readonly string[]; off: readonly string[] }>> = {

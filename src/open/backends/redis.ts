@@ -1,7 +1,9 @@
 /** Redis and Valkey: a server, a cluster, or a server that sentinels monitor. */
+import { randomUUID } from 'node:crypto';
 import { causesOf, reasonOf } from '../../base/errors.js';
 import type { LockStore } from '../../index.js';
 import type { RedisClient } from '../../stores/redis/index.js';
+import { defaults } from '../../stores/shared/options.js';
 import { type Backend, type Probe, pingByExtension } from '../backend.js';
 import { loadClient, tooOld } from '../client.js';
 import type { Scheme } from '../url.js';
@@ -10,6 +12,7 @@ import { KnownNodes } from './redis-nodes.js';
 import {
   adviceFor,
   databaseOf,
+  files,
   loginsOf,
   protocolOf,
   tlsOf,
@@ -99,8 +102,9 @@ export const redis: Backend = {
     return {
       template,
       advice: adviceFor(url),
+      certificateFiles: files.map((name) => url.parameters[name]),
       async connect(context) {
-        const settings = { url, database, nodes, tls: readTls() };
+        const settings = { url, database, nodes, tls: readTls(), timeout: template.timeout };
         const connectAs = (login = {}) =>
           new RedisClients(creators, { ...settings, login }, context).connect();
         const client = await connectAs(login).catch(async (error) => {
@@ -112,16 +116,19 @@ export const redis: Backend = {
         const store = storeOver(client);
         const probe = url.scheme.endsWith('+cluster')
           ? probeOfCluster(store, client)
-          : probeOf(store);
+          : probeOf(store, client, prefix);
         return { store, probe, server: { kind: 'redis', client } };
       },
     };
   },
 };
 
-function probeOf(store: LockStore): Probe {
+/** The ping is a write without effect. A former master that is full, or has lost its replicas, refuses it. */
+function probeOf(store: LockStore, client: RedisClient, prefix = defaults.prefix): Probe {
+  const absent = { keys: [`${prefix}${randomUUID()}`], arguments: [] };
+  const ping = () => client.eval("return redis.call('SET', KEYS[1], '', 'XX')", absent);
   const isOffline = () => store.connected === false;
-  return { ping: pingByExtension(store), isAnswer: () => !isOffline(), isOffline };
+  return { ping, isAnswer: () => !isOffline(), isOffline };
 }
 
 /** A cluster connects to a master for its first lock there. Old versions of node-redis do not show their masters. */

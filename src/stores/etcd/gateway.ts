@@ -56,6 +56,12 @@ export class Gateway {
     return this.#endpoint.obstacle;
   }
 
+  /** See `keepConnections` of the store. */
+  keepConnections(): () => Promise<unknown> {
+    const closers = this.#endpoints.map((endpoint) => endpoint.keepConnections());
+    return () => Promise.all(closers.map((close) => close()));
+  }
+
   /**
    * Sends a request. If the endpoint is unreachable, does not answer, or has lost the other members of the cluster, the
    * gateway switches to the next endpoint. It sends the request again there, if that is repeatable or was certainly not

@@ -127,6 +127,16 @@ export class EtcdStore implements LockStore {
     return this.#leases.settled();
   }
 
+  /**
+   * Keeps the last idle connections open, until the returned function is called. Users cannot close this store, so
+   * only `openStore` asks for that.
+   *
+   * @internal
+   */
+  keepConnections(): () => Promise<unknown> {
+    return this.#gateway.keepConnections();
+  }
+
   #keys(name: string): LockKeys {
     return new LockKeys(this.#prefix, name, this.#mailbox);
   }

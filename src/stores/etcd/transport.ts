@@ -6,7 +6,7 @@ import { reasonOf } from '../../base/errors.js';
 import { shown } from '../../base/shown.js';
 import { within } from '../../base/time-limit.js';
 import { Pool } from '../shared/pool/index.js';
-import { generousSizes } from '../shared/pool/settings.js';
+import { generousSizes, type PoolSettings } from '../shared/pool/settings.js';
 import { EtcdError, errorOf, type Json, parse } from './answers.js';
 import { HttpConnection, post } from './http.js';
 
@@ -40,6 +40,7 @@ const streamPause = 1_000;
 export class Transport {
   readonly #origin: string;
   readonly #tls: EtcdTls;
+  readonly #settings: PoolSettings & { kept: number };
   readonly #pool: Pool<HttpConnection>;
   /** `until` is by the monotonic clock. */
   #streamFailure: { readonly cause: unknown; readonly until: number } | undefined;
@@ -48,9 +49,14 @@ export class Transport {
   constructor(origin: string, tls: EtcdTls, timeout: number) {
     this.#origin = origin;
     this.#tls = tls;
-    // The store has no `close`, so the pool must not keep its last connections.
-    const settings = { ...generousSizes, kept: 0, timeout, connectTimeout: timeout };
-    this.#pool = new Pool(() => new HttpConnection(origin, tls), settings, 'idle');
+    this.#settings = { ...generousSizes, kept: 0, timeout, connectTimeout: timeout };
+    this.#pool = new Pool(() => new HttpConnection(origin, tls), this.#settings, 'idle');
+  }
+
+  /** See `keepConnections` of the store. */
+  keepConnections(): () => Promise<unknown> {
+    this.#settings.kept = generousSizes.kept;
+    return () => this.#pool.close();
   }
 
   get obstacle(): string | undefined {

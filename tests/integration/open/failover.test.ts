@@ -21,6 +21,10 @@ const kinds: Record<
     start: () => startRedis(),
     demote: (old, next) => ask(old.port, `REPLICAOF 127.0.0.1 ${next.port}`, 30_000),
   },
+  'Redis that needs replicas': {
+    start: () => startRedis(),
+    demote: (old) => ask(old.port, 'CONFIG SET min-replicas-to-write 1', 30_000),
+  },
   PostgreSQL: {
     start: () => startPostgres(),
     async demote({ url }) {
@@ -50,7 +54,7 @@ const kinds: Record<
 
 describe('the store finds the new primary', { concurrency: true }, () => {
   for (const [name, { start, demote }] of Object.entries(kinds)) {
-    for (const fate of ['becomes read-only', 'vanishes']) {
+    for (const fate of ['refuses writes', 'vanishes']) {
       test(`${name}: if the old one ${fate}`, async () => {
         await using old = await start();
         await using next = await start();

@@ -153,6 +153,28 @@ rule(
   withoutTls,
 );
 
+rule(
+  'a waiting caller is woken through renewed certificate files, while the other connections stay open',
+  async (backend, t) => {
+    const authority = join(temporaryDirectory(), 'authority.pem');
+    copyFileSync(first.certificate, authority);
+    await using store = await working(await secured(t, backend, authority), 3_000);
+    copyFileSync(renewed.certificate, authority);
+    await present(backend, renewed);
+    await eventually(
+      'it watches',
+      async () => {
+        await attempt(store);
+        const watch = await store.watch?.('job', () => {}).catch(() => undefined);
+        await watch?.[Symbol.asyncDispose]();
+        return watch !== undefined;
+      },
+      60_000,
+    );
+  },
+  { ...withoutTls, MySQL: 'its waiting callers poll' },
+);
+
 rule('timeout is the time limit, for a request and for connecting', async ({ url, routes }) => {
   await using connected = await working(url, 60_000);
   await using fresh = await openStore(url, { timeout: 60_000 });

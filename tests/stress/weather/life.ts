@@ -16,7 +16,7 @@ import { randomFrom } from '../../simulation/world.js';
 import { open } from '../../support/every-store.js';
 import { Network, type NetworkWeather, networkWeathers } from './network.js';
 import { isSheltered, isStalling, type Plan, type Spell } from './plan.js';
-import { type Server, type ServerWeather, serverKinds } from './servers.js';
+import { type Server, type ServerKind, type ServerWeather, serverKinds } from './servers.js';
 import { Crash, Subject } from './subject.js';
 
 export type Invariant = 'safety' | 'harm' | 'appetite' | 'recovery' | 'end';
@@ -36,6 +36,10 @@ const limits = {
   dialsPerSecond: 3.5,
   /** In eight calm rounds of one caller. */
   calmDials: 3,
+  /** While requests hang: one connection for notifications, and three while old ones are cancelled or pinged. */
+  growth: 4,
+  /** The same with a connection for each request: up to 64 attempts, 20 releases, and a few others. */
+  generousGrowth: 100,
   retainedSockets: 12,
 };
 
@@ -130,8 +134,11 @@ class Life {
       await sleep(roundPause);
       counts.push(await this.#connections());
     }
+    const { isGenerous }: ServerKind = serverKinds[this.#plan.store];
+    const growth =
+      isGenerous && spell.weather !== 'stalled' ? limits.generousGrowth : limits.growth;
     // The weather of a server takes a moment to begin, in which the pool may still grow.
-    const allowed = Math.max(2, before, counts[0] ?? 0) + serverKinds[this.#plan.store].growth;
+    const allowed = Math.max(2, before, counts[0] ?? 0) + growth;
     if (isStalling(spell) && Math.max(...counts) > allowed) {
       this.#violate(
         'appetite',

@@ -39,8 +39,8 @@ export interface Server extends AsyncDisposable {
 export interface ServerKind {
   readonly skip?: string | false;
   readonly weathers: readonly ServerWeather[];
-  /** How many connections a store may add to two, or to those that it had, while no request is answered. */
-  readonly growth: number;
+  /** Whether a store may open a connection for each request that hangs, as long as the server answers pings. */
+  readonly isGenerous?: true;
   start(): Promise<Server>;
 }
 
@@ -93,13 +93,9 @@ function plain({ url, servers: [server], ...rest }: RunningStore): Server {
   return { ...rest, port: Number(server?.port), url, rivalUrl: url, change: async () => {} };
 }
 
-/** One for notifications, and two while old ones are cancelled or pinged. */
-const few = 3;
-
 export const serverKinds = {
   redis: {
     weathers: weathersOf(ofRedis),
-    growth: few,
     async start() {
       const [server, master] = await Promise.all([
         startRedis('--user app on >old ~* &* +@all'.split(' ')),
@@ -125,7 +121,6 @@ export const serverKinds = {
 
   postgres: {
     weathers: weathersOf(ofPostgres),
-    growth: few,
     async start() {
       // The server runs as another user.
       const folder = temporaryDirectory();
@@ -150,7 +145,6 @@ export const serverKinds = {
 
   mysql: {
     weathers: weathersOf(ofMysql),
-    growth: few,
     async start() {
       const server = await startMysql();
       const admin = (await createConnection({ uri: server.url, multipleStatements: true })).on(
@@ -177,8 +171,7 @@ export const serverKinds = {
   mongodb: {
     skip: stores.mongodb.skip,
     weathers: weathersOf(ofMongodb),
-    // A request may wait for a transaction, so each gets a connection: 49 attempts, 20 releases, and a few others.
-    growth: 85,
+    isGenerous: true,
     async start() {
       const server = plain(await stores.mongodb.start());
       const url = `mongodb://127.0.0.1:${server.port}/dlock?directConnection=true`;
@@ -192,9 +185,9 @@ export const serverKinds = {
     },
   },
 
-  etcd: { weathers: [], growth: few, start: () => stores.etcd.start().then(plain) },
-  memcache: { weathers: [], growth: few, start: () => stores.memcache.start().then(plain) },
-  dynamodb: { weathers: [], growth: few, start: () => stores.dynamodb.start().then(plain) },
+  etcd: { weathers: [], isGenerous: true, start: () => stores.etcd.start().then(plain) },
+  memcache: { weathers: [], start: () => stores.memcache.start().then(plain) },
+  dynamodb: { weathers: [], isGenerous: true, start: () => stores.dynamodb.start().then(plain) },
 } satisfies Record<string, ServerKind>;
 
 export type StoreName = keyof typeof serverKinds;

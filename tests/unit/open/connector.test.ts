@@ -203,14 +203,20 @@ test('in a cluster, a node that is down delays no other lock, and costs no conne
     assert.equal(await time('other'), 0);
     await clock.advance(1_000);
   }
-  assert.deepEqual(
-    clients.map(({ pings }) => pings),
-    [['hang'], ['hang']],
-  );
+  assert.deepEqual(clients[1]?.pings, ['hang']);
   assert.deepEqual(
     clients.filter(({ isClosed }) => !isClosed),
     [first],
   );
+});
+
+test('in a cluster, another lock on the node that is down waits for the new client', async () => {
+  const { store, clients, first, send } = await connectedStore({ pingNodes: async () => {} });
+  first.answerPing = never;
+  void store.release('hang', 'token');
+  await clock.advance(5_000);
+  await send('neighbour');
+  assert.deepEqual(clients[1]?.requests, ['neighbour']);
 });
 
 test('after a silence, a cluster is replaced if any of its nodes does not answer', async () => {

@@ -8,7 +8,8 @@
  *
  * 1. A request gets only a connection that has answered recently. The pool pings a new connection first, and also one
  *    that was silent for a long time, or was idle when another one failed.
- * 2. Waiting requests get up to `usual` connections. Beyond that, only an answered request opens a further one.
+ * 2. Waiting requests get up to `usual` connections, one after the other. Only an answer under a lasting load opens
+ *    more than that, or several at once.
  * 3. If the server refuses a connection, the pool pauses. Requests fail only if it has no other connection.
  * 4. The pool closes a connection that has failed, or that is idle while `kept` others remain. It cancels a request
  *    that gets no answer.
@@ -101,7 +102,8 @@ export class Pool<Connection extends PooledConnection> {
       const answer = await within(deadAfter(timeout), 'no answer', run(), this.#timers);
       // PostgreSQL confirms a cancelled commit, although no standby has it.
       if (this.#isClosed) throw closed();
-      this.#release(member, ++this.#waiters.answers >= this.#settings.lastingLoad);
+      this.#waiters.answers++;
+      this.#release(member, 'answered');
       return answer;
     } catch (error) {
       this.#failed(member, isRunning ? 'abandoned' : member.connection.judge?.(error));
@@ -149,21 +151,20 @@ export class Pool<Connection extends PooledConnection> {
     }
     if (this.#waiters.length === 0) return;
     for (const member of this.#idle.splice(0)) void this.#ask(member);
-    const wait = this.#nextOpening(isUnderLoad) - clock.monotonic();
-    if (wait <= 0) void outsideCallers(() => this.#open());
-    else if (wait < Infinity) this.#growth.setIn(wait);
+    const wait = () => this.#nextOpening(isUnderLoad) - clock.monotonic();
+    while (wait() <= 0) void outsideCallers(() => this.#open());
+    if (wait() < Infinity) this.#growth.setIn(wait());
   }
 
   /** When to open a further connection, by the monotonic clock. Infinity: not before something changes. */
   #nextOpening(isUnderLoad: boolean): number {
     const { since } = this.#waiters;
-    const { usual, most, patience, timeout } = this.#settings;
+    const { usual, most, growth, patience, timeout } = this.#settings;
     const [working, opening] = [this.#count('idle', 'busy'), this.#count('opening')];
     // Connections that leave a ping unanswered are probably dead, and must not keep new ones out.
     const asked = this.#count('asked');
     if (this.#members.size - asked >= (isUnderLoad ? most : usual)) return Infinity;
-    // The pool doubles at most, and after a refusal it tries one connection at a time.
-    const atOnce = this.#refusals.last ? 1 : Math.max(1, working);
+    const atOnce = isUnderLoad && !this.#refusals.last ? working * growth : 1;
     if (opening >= Math.min(atOnce, this.#waiters.length)) return Infinity;
     return Math.max(
       working > 0 && !isUnderLoad ? since + patience : since,
@@ -179,7 +180,7 @@ export class Pool<Connection extends PooledConnection> {
       // A connection that is in use reports its end by an error.
       await member.open(() => member.state === 'idle' && void this.#drop(member));
       this.#refusals.accepted(member.createdAt);
-      this.#release(member);
+      this.#release(member, 'answered');
     } catch (error) {
       this.#refusals.refused(error);
       if (!this.isConnected && this.#count('opening') <= 1) this.#refuseAll(error);
@@ -197,17 +198,17 @@ export class Pool<Connection extends PooledConnection> {
     this.#release(member);
   }
 
-  #release(member: Member<Connection>, isUnderLoad = false): void {
+  #release(member: Member<Connection>, how?: 'answered'): void {
     if (member.isClosing) return;
     member.rest();
-    const { most, kept } = this.#settings;
+    const { most, kept, lastingLoad } = this.#settings;
     // A connection may answer its ping after a new one has taken its place.
     if (this.#members.size > most && this.#count('idle', 'busy') > most) {
       void this.#drop(member, 'goodbye');
       return;
     }
     this.#idle.push(member);
-    this.#serve(isUnderLoad);
+    this.#serve(how === 'answered' && this.#waiters.answers >= lastingLoad);
     if (!this.#shrinking && this.#members.size > kept) this.#shrink();
   }
 

@@ -8,12 +8,14 @@ export interface PoolSettings extends PoolSizes {
 }
 
 interface PoolSizes {
-  /** How many connections waiting requests get, even if the server answers none of them. */
+  /** How many connections waiting requests get, one after the other, even if the server answers only pings. */
   readonly usual: number;
   /** How long a request waits for a busy connection, before it gets another one of the usual number. */
   readonly patience: number;
   /** After how many answers, while requests keep waiting, the pool grows beyond its usual size. */
   readonly lastingLoad: number;
+  /** How many connections it then opens at once, for each that works. */
+  readonly growth: number;
   readonly most: number;
   /** After how long an idle connection is closed, unless the pool has only `kept` of them. */
   readonly idleTime: number;
@@ -25,14 +27,19 @@ interface PoolSizes {
  * for everything else. Five jobs that are due together send up to 60 statements.
  */
 export function sqlSizes(most: number): PoolSizes {
-  return { usual: 2, patience: 50, lastingLoad: 100, most, idleTime: 5_000, kept: 2 };
+  return { usual: 2, patience: 50, lastingLoad: 100, growth: 1, most, idleTime: 5_000, kept: 2 };
 }
 
-/** Other servers take thousands of connections. The store's `maxAttemptsInFlight` is limit enough. */
+/**
+ * Other servers take thousands of connections, so each request may have one, as long as the server answers pings. Some
+ * requests hang although the server works: in MongoDB behind a transaction, and in etcd after an election. They must not
+ * hold up renewals.
+ */
 export const generousSizes: PoolSizes = {
-  usual: 2,
+  usual: Infinity,
   patience: 0,
-  lastingLoad: 1,
+  lastingLoad: 0,
+  growth: Infinity,
   most: Infinity,
   idleTime: 60_000,
   kept: 2,

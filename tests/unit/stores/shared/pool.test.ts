@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { pause } from '../../../../src/base/clock.js';
 import type { PooledConnection, Verdict } from '../../../../src/stores/shared/pool/connection.js';
 import { Pool } from '../../../../src/stores/shared/pool/index.js';
-import { sqlSizes } from '../../../../src/stores/shared/pool/settings.js';
+import { generousSizes, sqlSizes } from '../../../../src/stores/shared/pool/settings.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
 
 const clock = useFakeClock();
@@ -45,7 +45,7 @@ class Connection implements PooledConnection {
   destroy = () => this.log.push('destroy');
 }
 
-function poolOf(most = 10) {
+function poolOf(most = 10, sizes = sqlSizes(most)) {
   const all: Connection[] = [];
   /** What new connections meet. */
   const server: Record<'login' | 'answer', () => Promise<unknown>> = {
@@ -53,7 +53,7 @@ function poolOf(most = 10) {
     answer: roundTrip,
   };
   const create = () => all[all.push(new Connection(server.login, server.answer)) - 1] as Connection;
-  const pool = new Pool(create, { ...sqlSizes(most), timeout: 5_000, connectTimeout: 5_000 });
+  const pool = new Pool(create, { ...sizes, timeout: 5_000, connectTimeout: 5_000 });
   const request = () => pool.use((connection) => connection.answer().then(() => connection));
   /** Rejects if any request fails. */
   const load = (callers: number, ms: number) => {
@@ -238,4 +238,23 @@ test('a request that is aborted while it waits is never sent', async () => {
   await waiting;
   await clock.advance(10_000);
   assert.equal(all.length, 2);
+});
+
+test('a generous pool serves a burst in two rounds of logins, also beside requests that hang', async () => {
+  const { pool, request } = poolOf(Infinity, generousSizes);
+  const start = clock.monotonic();
+  for (let count = 0; count < 5; count++) pool.use(never).catch(() => {});
+  await clock.passing(Promise.all(Array.from({ length: 50 }, request)));
+  assert.equal(clock.monotonic() - start, 50);
+});
+
+test('a generous pool does not grow at a server that answers no pings', async () => {
+  const { pool, server, open, request } = poolOf(Infinity, generousSizes);
+  await clock.passing(request());
+  server.answer = never;
+  for (let count = 0; count < 200; count++) {
+    pool.use(never).catch(() => {});
+    await clock.advance(100);
+    assert.ok(open().length <= 2);
+  }
 });
