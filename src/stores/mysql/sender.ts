@@ -4,12 +4,16 @@
  * A statement waits a second for such a row in MariaDB, and up to 50 in MySQL, and occupies its connection meanwhile. So
  * if a row is likely to be locked, a probe that does not wait goes first.
  */
+import { clock } from '../../base/clock.js';
 import type { Query } from '../../store.js';
 import { LockedRows } from '../shared/sql/locked-rows.js';
 import { isRowLocked, isTableMissing, noSuchTable, repeatIfRolledBack } from './errors.js';
 import { type HashedRequest, type Statement, type Statements, schema } from './statements.js';
 
 const mostRemembered = 1_000;
+
+/** A transaction that has locked one row may have locked many. All rows are probed for this many milliseconds. */
+const waryFor = 2_000;
 
 export class Sender {
   readonly lockedRows: LockedRows;
@@ -18,6 +22,8 @@ export class Sender {
   readonly #table: string;
   /** The ids of the rows that were locked when they were last asked for. */
   readonly #locked = new Set<string>();
+  /** By the monotonic clock. */
+  #waryUntil = -Infinity;
 
   constructor(query: Query, statements: Statements, table: string, timeout: number) {
     this.lockedRows = new LockedRows(isRowLocked, timeout);
@@ -42,15 +48,17 @@ export class Sender {
   }
 
   async #sendUnlessLocked(statement: Statement, row: HashedRequest): Promise<unknown> {
-    if (this.#locked.has(row.id)) {
-      await this.#sendNow(this.#statements.probe(row));
-      this.#locked.delete(row.id);
-    }
+    let isProbing = this.#locked.has(row.id) || clock.monotonic() < this.#waryUntil;
     try {
+      if (isProbing) await this.#sendNow(this.#statements.probe(row));
+      isProbing = false;
+      this.#locked.delete(row.id);
       return await this.#sendNow(statement);
     } catch (error) {
+      if (!isRowLocked(error)) throw error;
       if (this.#locked.size === mostRemembered) this.#locked.clear();
-      if (isRowLocked(error)) this.#locked.add(row.id);
+      this.#locked.add(row.id);
+      if (!isProbing) this.#waryUntil = clock.monotonic() + waryFor;
       throw error;
     }
   }

@@ -45,8 +45,11 @@ const keyless: readonly Operation[] = ['notify', 'sweep'];
 /** How often at most a statement is sent that the server rolls back. */
 const mostAttempts = 50;
 
-/** How long the server waits for a locked row at a time, in milliseconds. See `LockedRows`. */
-const longestRowWait = 250;
+/**
+ * How long the server waits for a locked row at a time, in milliseconds. See `LockedRows`. The more rows are locked, the
+ * shorter the wait, so that together they leave the connections free for other locks.
+ */
+const rowWaitBeside = (waiting: number) => Math.max(25, Math.round(250 / Math.max(1, waiting)));
 
 export class Table {
   readonly lockedRows: LockedRows;
@@ -111,7 +114,7 @@ export class Table {
   }
 
   #send(operation: Operation, values: string[]): Promise<unknown> {
-    const rowWait = Math.min(this.#timeout, longestRowWait);
+    const rowWait = Math.min(this.#timeout, rowWaitBeside(this.lockedRows.waiting));
     return this.#query(this.#text(operation), [...values, `${rowWait}`]);
   }
 
