@@ -40,7 +40,6 @@ export async function inspect(inspection: Inspection): Promise<number> {
       await print(await status(survey, store, inspection), stdout);
     else exitCode = await breakLock({ store, inspector, survey, messages }, inspection);
     for (const note of survey.notes) messages.write('info', note);
-    await sayGoodbye(store);
     return exitCode;
   } catch (error) {
     const isInvalid = !store && (error instanceof TypeError || error instanceof RangeError);
@@ -48,6 +47,6 @@ export async function inspect(inspection: Inspection): Promise<number> {
     messages.write('error', `the store cannot be used: ${reasonFor(error)}`);
     return exitCodes.storeUnavailable;
   } finally {
-    await messages.flushed();
+    await Promise.all([messages.flushed(), sayGoodbye(store)]);
   }
 }
