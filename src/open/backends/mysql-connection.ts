@@ -27,6 +27,9 @@ export interface MysqlTls {
 /** A node of Galera is not ready (1047), the server is shutting down (1053), or has killed the connection (1927). */
 const isLeaving = (error: unknown) => [1047, 1053, 1927].includes(Object(error).errno);
 
+/** Access to the database, table or column is denied. A session keeps most privileges as they were at its login. */
+const lacksPrivilege = (error: unknown) => [1044, 1142, 1143].includes(Object(error).errno);
+
 export class MysqlConnection implements SqlConnection {
   readonly isTableMissing = isTableMissing;
   readonly #settings: MysqlSettings;
@@ -86,7 +89,7 @@ export class MysqlConnection implements SqlConnection {
   judge(error: unknown): Verdict {
     const cause = error instanceof MissingTable ? error.cause : error;
     if (!isAnswer(cause)) return 'broken';
-    return isReadOnly(cause) || isLeaving(cause) ? 'demoted' : 'working';
+    return isReadOnly(cause) || isLeaving(cause) || lacksPrivilege(cause) ? 'outdated' : 'working';
   }
 
   createTable(statement: string): Promise<unknown> {

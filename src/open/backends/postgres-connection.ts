@@ -1,5 +1,6 @@
 /** One connection to PostgreSQL. */
 import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import type { Client } from 'pg';
 import { type CancellingClient, cancelStatement } from '../../stores/postgres/cancel.js';
 import { isAnswer, isReadOnly, noSuchTable } from '../../stores/postgres/errors.js';
@@ -10,6 +11,9 @@ import { MissingTable, type SqlConnection } from './sql.js';
 
 /** The key of the advisory lock under which processes create the table: an arbitrary number. */
 const createTableLock = 7_210_563_984_127;
+
+/** A prepared statement no longer fits the table (0A000), or the session's `search_path` has no schema (3F000). */
+const isAboutSession = (error: unknown) => ['0A000', '3F000'].includes(Object(error).code);
 
 export class PostgresConnection implements SqlConnection {
   readonly #login: PostgresLogin;
@@ -44,7 +48,7 @@ export class PostgresConnection implements SqlConnection {
   judge(error: unknown): Verdict {
     const cause = error instanceof MissingTable ? error.cause : error;
     if (!isAnswer(cause)) return 'broken';
-    return isReadOnly(cause) ? 'demoted' : 'working';
+    return isReadOnly(cause) || isAboutSession(cause) ? 'outdated' : 'working';
   }
 
   isTableMissing(error: unknown): boolean {
@@ -62,7 +66,7 @@ export class PostgresConnection implements SqlConnection {
   }
 
   async cancel(): Promise<void> {
-    this.#messenger = this.#login.createClient();
+    this.#messenger = this.#login.createClient(this.#client.connection.stream instanceof TLSSocket);
     await cancelStatement(this.#client, this.#messenger);
   }
 

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect, TLSSocket } from 'node:tls';
 import type { Client, ClientConfig } from 'pg';
+import { clock } from '../../base/clock.js';
 import { reasonOf } from '../../base/errors.js';
 import type { Ssl } from './postgres-settings.js';
 import { firstBytes } from './sockets.js';
@@ -22,12 +23,15 @@ const notAllowed = '28000';
 /** The message by which a client asks for TLS: its length, and its code. */
 const sslRequest = Buffer.from([0, 0, 0, 8, 4, 210, 22, 47]);
 
+/** For how many milliseconds a TLS option that the server has refused is tried last. */
+const refusedFor = 30_000;
+
 /** Remembers what the server has refused, so that a later login needs only one connection. */
 export class PostgresLogin {
   readonly #settings: LoginSettings;
   #lockTimeout: number | undefined;
-  /** Which of the TLS options to try first. */
-  #choice = 0;
+  /** Until when to begin with the second TLS option, by the monotonic clock. */
+  #swappedUntil = -Infinity;
   /** Whether the last login used TLS. */
   #isSecure = true;
 
@@ -36,17 +40,22 @@ export class PostgresLogin {
     this.#lockTimeout = settings.lockTimeout;
   }
 
-  /** A client that is not connected yet, with the settings of the last login. It is for notifications, or to cancel. */
-  createClient(): Client {
+  /**
+   * A client that is not connected yet. It is for notifications, or to cancel.
+   *
+   * @param isSecure whether to use TLS, if that is optional. Default: as in the last login.
+   */
+  createClient(isSecure = this.#isSecure): Client {
     const options = this.#settings.readTls();
-    const isPlain = options.length > 1 && !this.#isSecure;
+    const isPlain = options.length > 1 && !isSecure;
     return this.#create({ ssl: (!isPlain && options.find(Boolean)) || false });
   }
 
   /** @param newSocket gives the socket for each try, and closes that of the try before. */
   async logIn(newSocket: () => Socket): Promise<Client> {
     const options = this.#settings.readTls();
-    for (let choice = this.#choice, others = options.length - 1; ; ) {
+    const first = clock.monotonic() < this.#swappedUntil ? 1 : 0;
+    for (let choice = first, others = options.length - 1; ; ) {
       const ssl = options[choice] ?? false;
       const socket = newSocket();
       const isOptional = ssl && options.length > 1;
@@ -56,7 +65,8 @@ export class PostgresLogin {
       const client = this.#create({ ssl: !isOptional && ssl, stream: stream as never });
       try {
         await client.on('error', () => socket.destroy()).connect();
-        [this.#choice, this.#isSecure] = [choice, isSecure];
+        if (choice !== first) this.#swappedUntil = clock.monotonic() + choice * refusedFor;
+        this.#isSecure = isSecure;
         return client;
       } catch (error) {
         // Poolers such as PgBouncer refuse this setting.

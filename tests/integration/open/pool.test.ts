@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, describe, type TestContext, test } from 'node:test';
-import { acquire, type LockStore } from 'dlock-js';
+import { acquire, type LockStore, locked } from 'dlock-js';
 import { type OpenStoreOptions, openStore } from 'dlock-js/open';
 import { eventually } from '../../../src/testing/fixture.js';
 import { openDatabase } from '../../support/mysql.js';
@@ -59,6 +59,29 @@ async function loadUntil(store: LockStore, isOver: () => boolean): Promise<void>
   };
   await Promise.all(Array.from({ length: 30 }, caller));
 }
+
+const works = (store: LockStore) => () =>
+  locked(store, 'job', () => {}).then(
+    ({ ran }) => ran,
+    () => false,
+  );
+
+test('MySQL: a store gets the privileges that its user is granted later', async () => {
+  const user = `user_${randomUUID().slice(0, 8)}`;
+  await mysql.pool.query(`CREATE USER ${user}`);
+  await mysql.pool.query(`GRANT SELECT ON *.* TO ${user}`);
+  await using store = await openStore(mysql.url.replace(/\/\/[^@]*@/, `//${user}@`));
+  await assert.rejects(acquire(store, 'job'), /denied/);
+  await mysql.pool.query(`GRANT ALL ON *.* TO ${user}`);
+  await eventually('it works', works(store));
+});
+
+test('PostgreSQL: a store goes on after the type of a column has changed', async () => {
+  await using store = await openStore(`${databases.PostgreSQL.url}&table=altered`);
+  await eventually('it works', works(store));
+  await postgres.pool.query('ALTER TABLE altered ALTER token TYPE varchar(500)');
+  await eventually('it works again', works(store));
+});
 
 describe('the pool', { concurrency: true }, () => {
   for (const [name, { url, createUser }] of Object.entries(databases)) {

@@ -19,10 +19,11 @@ export interface PooledConnection {
 
 /**
  * - `working`: the server has answered with the error, and would give the same answer on a new connection.
- * - `demoted`: the server has answered that it takes no writes. A new connection may lead to its successor.
+ * - `outdated`: the server has answered with the error, but a new connection may do better. It may lead to the successor
+ *   of a server that takes no writes, and its session has the latest privileges and settings.
  * - `broken`: the connection has failed.
  */
-export type Verdict = 'working' | 'demoted' | 'broken';
+export type Verdict = 'working' | 'outdated' | 'broken';
 
 /**
  * After how many milliseconds without an answer a router may have forgotten a connection. Most routers wait for

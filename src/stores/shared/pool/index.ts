@@ -7,7 +7,7 @@
  * does not give back. This pool has these rules:
  *
  * 1. A request gets only a connection that has answered recently. The pool pings a new connection first, and also one
- *    that was silent for a long time, or was idle when another one failed.
+ *    that was silent for a long time, or has been idle since another one got stuck or failed.
  * 2. Waiting requests get up to `usual` connections, one after the other. Only an answer under a lasting load opens
  *    more than that, or several at once.
  * 3. If the server refuses a connection, the pool pauses. Requests fail only if it has no other connection.
@@ -25,7 +25,7 @@ import { Refusals } from './refusals.js';
 import type { PoolSettings } from './settings.js';
 import { Waiters } from './waiters.js';
 
-/** A connection to a server that takes no writes is replaced only at this age, in milliseconds: the next may do no better. */
+/** An outdated connection is replaced only at this age, in milliseconds: the next may do no better. */
 const shortestLife = 1_000;
 
 /** For how many milliseconds a refusal also fails the attempts that were waiting in the core's line. */
@@ -58,10 +58,15 @@ export class Pool<Connection extends PooledConnection> {
     return this.#count('idle', 'busy', 'asked') > 0;
   }
 
-  /** How many connections it has, or can still get. */
+  /**
+   * How many connections it has, or can get in its next step. A store sends about that many attempts at once: enough to
+   * make the pool grow, and so few that a renewal does not wait long behind them.
+   */
   get capacity(): number {
+    const { usual, most } = this.#settings;
+    const working = this.#count('idle', 'busy');
     const isRefused = clock.monotonic() < this.#refusals.nextTry(true);
-    return (isRefused && this.#count('idle', 'busy')) || this.#settings.most;
+    return (isRefused && working) || Math.min(most, 2 * Math.max(usual, working));
   }
 
   /** See `obstacle` of a store. */
@@ -103,7 +108,9 @@ export class Pool<Connection extends PooledConnection> {
       // PostgreSQL confirms a cancelled commit, although no standby has it.
       if (this.#isClosed) throw closed();
       this.#waiters.answers++;
-      this.#release(member, 'answered');
+      // Before the release: with only one request in line, the pool is too small as well.
+      this.#grow('answered');
+      this.#release(member);
       return answer;
     } catch (error) {
       this.#failed(member, isRunning ? 'abandoned' : member.connection.judge?.(error));
@@ -111,7 +118,7 @@ export class Pool<Connection extends PooledConnection> {
     }
   }
 
-  /** Never rejects. */
+  /** Never rejects. It takes half of `timeout` at most, since the store may have waited for its releases before. */
   close(): Promise<unknown> {
     this.#isClosed = true;
     this.#growth.cancel();
@@ -119,13 +126,25 @@ export class Pool<Connection extends PooledConnection> {
     this.#waiters.rejectAll(closed());
     const drop = (member: Member<Connection>) =>
       this.#drop(member, member.state === 'busy' ? 'cancel' : 'goodbye');
-    return Promise.all([...this.#members].map(drop));
+    const dropped = Promise.all([...this.#members].map(drop));
+    return within(this.#settings.timeout / 2, 'not closed', dropped, 'idle').catch(() => {
+      for (const { connection } of this.#members) connection.destroy?.();
+    });
   }
 
   #takeIdle(): Member<Connection> | undefined {
-    const member = this.#idle.at(-1)?.isTrusted ? this.#idle.pop() : undefined;
-    if (member) member.state = 'busy';
-    return member;
+    const member = this.#idle.at(-1);
+    if (!member?.isTrusted || this.#hasGotStuck(member.since)) return undefined;
+    member.lend();
+    return this.#idle.pop();
+  }
+
+  /** Whether a request that was sent after this time is overdue. After a failover, the idle connections are dead too. */
+  #hasGotStuck(after: number): boolean {
+    const overdue = clock.monotonic() - graceOf(this.#settings.timeout);
+    const isStuck = ({ state, since }: Member<Connection>) =>
+      state === 'busy' && since >= after && since < overdue;
+    return after < overdue && [...this.#members].some(isStuck);
   }
 
   async #wait(timeout: number, signal?: AbortSignal): Promise<Member<Connection>> {
@@ -143,7 +162,7 @@ export class Pool<Connection extends PooledConnection> {
   }
 
   /** Gives idle connections to the waiting requests, and gets further ones for the rest. */
-  #serve(isUnderLoad = false): void {
+  #serve(): void {
     while (this.#waiters.length > 0) {
       const member = this.#takeIdle();
       if (!member) break;
@@ -151,6 +170,14 @@ export class Pool<Connection extends PooledConnection> {
     }
     if (this.#waiters.length === 0) return;
     for (const member of this.#idle.splice(0)) void this.#ask(member);
+    this.#grow();
+  }
+
+  /** Opens the connections that the waiting requests may have by now, and sets an alarm for the next one. */
+  #grow(occasion?: 'answered'): void {
+    if (this.#waiters.length === 0) return;
+    const isUnderLoad =
+      occasion === 'answered' && this.#waiters.answers >= this.#settings.lastingLoad;
     const wait = () => this.#nextOpening(isUnderLoad) - clock.monotonic();
     while (wait() <= 0) void outsideCallers(() => this.#open());
     if (wait() < Infinity) this.#growth.setIn(wait());
@@ -180,7 +207,8 @@ export class Pool<Connection extends PooledConnection> {
       // A connection that is in use reports its end by an error.
       await member.open(() => member.state === 'idle' && void this.#drop(member));
       this.#refusals.accepted(member.createdAt);
-      this.#release(member, 'answered');
+      this.#release(member);
+      this.#grow('answered');
     } catch (error) {
       this.#refusals.refused(error);
       if (!this.isConnected && this.#count('opening') <= 1) this.#refuseAll(error);
@@ -198,24 +226,26 @@ export class Pool<Connection extends PooledConnection> {
     this.#release(member);
   }
 
-  #release(member: Member<Connection>, how?: 'answered'): void {
+  #release(member: Member<Connection>): void {
     if (member.isClosing) return;
     member.rest();
-    const { most, kept, lastingLoad } = this.#settings;
+    const { most, kept } = this.#settings;
     // A connection may answer its ping after a new one has taken its place.
     if (this.#members.size > most && this.#count('idle', 'busy') > most) {
       void this.#drop(member, 'goodbye');
       return;
     }
     this.#idle.push(member);
-    this.#serve(how === 'answered' && this.#waiters.answers >= lastingLoad);
+    this.#serve();
     if (!this.#shrinking && this.#members.size > kept) this.#shrink();
   }
 
   #failed(member: Member<Connection>, verdict: Verdict | 'abandoned' = 'broken'): void {
-    if (verdict === 'working' || verdict === 'demoted') {
+    if (verdict === 'working' || verdict === 'outdated') {
+      // With a table locked, reads may succeed between the writes that fail.
+      this.#waiters.answers = Math.max(0, this.#waiters.answers - 1);
       const isOld = ({ createdAt }: Member<Connection>) =>
-        verdict === 'demoted' && clock.monotonic() - createdAt >= shortestLife;
+        verdict === 'outdated' && clock.monotonic() - createdAt >= shortestLife;
       for (const each of [member, ...this.#idle].filter(isOld)) void this.#drop(each, 'goodbye');
       this.#release(member);
       return;
@@ -230,7 +260,7 @@ export class Pool<Connection extends PooledConnection> {
     const { kept, idleTime } = this.#settings;
     this.#shrinking = undefined;
     while (this.#idle[0] && this.#count('idle', 'busy') > kept) {
-      const left = this.#idle[0].idleSince + idleTime - clock.monotonic();
+      const left = this.#idle[0].since + idleTime - clock.monotonic();
       if (left > 0) {
         this.#shrinking = outsideCallers(() => new Alarm(() => this.#shrink()));
         this.#shrinking.setIn(left);
@@ -252,7 +282,7 @@ export class Pool<Connection extends PooledConnection> {
    * with a pause in between, and most of them would time out without learning why.
    */
   #refuseAll(error: unknown): void {
-    const isCrowded = this.#waiters.length >= Math.max(2, this.#settings.most - 1);
+    const isCrowded = this.#waiters.length >= Math.max(2, this.capacity - 1);
     if (isCrowded) this.#refusesUntil = clock.monotonic() + sharedFor;
     this.#waiters.rejectAll(error);
   }

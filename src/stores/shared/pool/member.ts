@@ -12,9 +12,10 @@ const goodbyeTime = 1_000;
 export class Member<Connection extends PooledConnection> {
   readonly connection: Connection;
   state: State = 'opening';
-  /** By the monotonic clock, as is `idleSince`. */
+  /** By the monotonic clock, as is `since`. */
   readonly createdAt = clock.monotonic();
-  idleSince = NaN;
+  /** Since when it has been idle, or busy. */
+  since = NaN;
   /** By the clock of leases, which includes the time for which the process was frozen. */
   #trustedUntil = -Infinity;
   readonly #connectTimeout: number;
@@ -51,10 +52,15 @@ export class Member<Connection extends PooledConnection> {
     return within(this.#connectTimeout, 'no answer', this.connection.ping(), 'idle');
   }
 
+  lend(): void {
+    this.state = 'busy';
+    this.since = clock.monotonic();
+  }
+
   /** The connection has answered, and is free. */
   rest(): void {
     this.state = 'idle';
-    this.idleSince = clock.monotonic();
+    this.since = clock.monotonic();
     this.#trustedUntil = now() + longestSilence;
   }
 

@@ -20,10 +20,15 @@ interface Waiter<Member> {
   end(): void;
 }
 
+/** A load has ended once no request has had to wait for this many milliseconds. */
+const lull = 50;
+
 export class Waiters<Member> {
-  /** How many requests were answered since the line began, or since a request gave up. The pool counts them. */
+  /** How many more requests have succeeded than failed under the present load. The pool counts them. */
   answers = 0;
   readonly #line: Waiter<Member>[] = [];
+  /** When a request last left the line, by the monotonic clock. */
+  #leftAt = -Infinity;
 
   get length(): number {
     return this.#line.length;
@@ -35,17 +40,17 @@ export class Waiters<Member> {
   }
 
   join({ timeout, signal, timers, explain }: Wait): Promise<Member> {
-    if (this.#line.length === 0) this.answers = 0;
+    if (this.#line.length === 0 && clock.monotonic() > this.#leftAt + lull) this.answers = 0;
     return new Promise((resolve, reject) => {
       const giveUp = (error: unknown) => {
         end();
         this.#line.splice(this.#line.indexOf(waiter), 1);
-        this.answers = 0;
         reject(error);
       };
       const limit = new TimeLimit(timeout, () => giveUp(explain()), timers);
       const stopListening = signal && onAbort(signal, () => giveUp(signal.reason));
       const end = () => {
+        this.#leftAt = clock.monotonic();
         limit.end();
         stopListening?.();
       };

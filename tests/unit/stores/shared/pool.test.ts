@@ -68,9 +68,12 @@ function poolOf(most = 10, sizes = sqlSizes(most)) {
 
 test('requests that wait only briefly share one connection, and a few jobs get two', async () => {
   const { all, load } = poolOf();
-  await load(2, 5_000);
+  await load(2, 500);
   assert.equal(all.length, 1);
-  for (let round = 0; round < 5; round++) await load(10, 300);
+  for (let round = 0; round < 5; round++) {
+    await clock.advance(100);
+    await load(10, 300);
+  }
   assert.equal(all.length, 2);
 });
 
@@ -88,14 +91,45 @@ test('a lasting load gets further connections, which end with a goodbye, and two
   );
 });
 
+test('under a lasting load, each of three callers gets a connection', async () => {
+  const { all, load } = poolOf();
+  await load(10, 300);
+  await clock.advance(100);
+  await load(3, 2_000);
+  assert.equal(all.length, 3);
+});
+
+test('the pool also grows under a backlog whose requests time out', async () => {
+  const { pool, all } = poolOf();
+  for (let step = 0; step < 200; step++) {
+    for (let count = 0; count < 20; count++) pool.use(roundTrip, 100).catch(() => {});
+    await clock.advance(10);
+  }
+  assert.equal(all.length, 10);
+});
+
+test('the capacity stays one step ahead of the connections', async () => {
+  const { pool, load } = poolOf();
+  await load(10, 300);
+  assert.equal(pool.capacity, 4);
+  await load(3, 2_000);
+  assert.equal(pool.capacity, 6);
+  await load(20, 2_000);
+  assert.equal(pool.capacity, 10);
+});
+
+let statements = 0;
+const failAfterWait = () => pause(250).then(failWith('working'));
+
 for (const [what, statement] of [
   ['hang', never],
-  ['fail after a wait', () => pause(250).then(failWith('working'))],
+  ['fail after a wait', failAfterWait],
+  ['succeed and fail in turn', () => (statements++ % 2 ? roundTrip() : failAfterWait())],
 ] as const) {
   test(`while statements ${what}, the pool stays at two connections`, async () => {
     const { pool, open } = poolOf();
     for (let request = 0; request < 600; request++) {
-      pool.use(statement).catch(() => {});
+      for (const each of [statement, statement]) pool.use<unknown>(each).catch(() => {});
       await clock.advance(100);
       assert.ok(open().length <= 2);
     }
@@ -121,6 +155,17 @@ test('the answer to a statement that close has cancelled does not count', async 
   assert.deepEqual(all[0]?.log, ['ping', 'cancel', 'destroy']);
   await clock.passing(granted);
   await assert.rejects(pool.use(roundTrip), /has been closed/);
+});
+
+test('close gives up on a cancel request after half of the timeout', async () => {
+  const { pool, open, request } = poolOf();
+  (await clock.passing(request())).cancel = never;
+  pool.use(never).catch(() => {});
+  pool.close();
+  await clock.advance(2_400);
+  assert.equal(open().length, 1);
+  await clock.advance(200);
+  assert.deepEqual(open(), []);
 });
 
 test('close lets a login finish, and says goodbye', async () => {
@@ -206,6 +251,15 @@ test('after one connection has failed, the others are pinged before they are use
   assert.deepEqual([all.length, open().length], [2, 1]);
 });
 
+test('once a request is overdue, the next one does not go to another dead connection', async () => {
+  const { all, load, request } = poolOf();
+  await load(10, 300);
+  for (const connection of all) connection.answer = never;
+  request().catch(() => {});
+  await clock.advance(1_000);
+  assert.equal(await clock.passing(request()), all[2]);
+});
+
 test('an idle connection that ends is not used again', async () => {
   const { all, request } = poolOf();
   (await clock.passing(request())).onClosed();
@@ -216,10 +270,10 @@ test('a read-only server loses all idle connections at once, and then one a seco
   const { pool, all, load, open } = poolOf();
   await load(10, 300);
   await clock.advance(1_000);
-  await clock.passing(assert.rejects(pool.use(failWith('demoted'))));
+  await clock.passing(assert.rejects(pool.use(failWith('outdated'))));
   assert.deepEqual(open(), []);
   for (let request = 0; request < 100; request++) {
-    await clock.passing(assert.rejects(pool.use(failWith('demoted'))));
+    await clock.passing(assert.rejects(pool.use(failWith('outdated'))));
     await clock.advance(100);
   }
   assert.ok(all.length >= 10 && all.length <= 13, `${all.length} connections`);
