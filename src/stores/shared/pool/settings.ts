@@ -10,7 +10,7 @@ export interface PoolSettings extends PoolSizes {
 interface PoolSizes {
   /** How many connections waiting requests get, one after the other, even if the server answers only pings. */
   readonly usual: number;
-  /** How long a request waits for a busy connection, before it gets another one of the usual number. */
+  /** For how long requests keep waiting for busy connections, before they get another one of the usual number. */
   readonly patience: number;
   /** After how many answers, while requests keep waiting, the pool grows beyond its usual size. */
   readonly lastingLoad: number;

@@ -13,7 +13,6 @@ interface Wait {
 }
 
 interface Waiter<Member> {
-  readonly since: number;
   resolve(member: Member): void;
   reject(error: unknown): void;
   /** Stops its timer and its listener. */
@@ -26,6 +25,8 @@ const lull = 50;
 export class Waiters<Member> {
   /** How many more requests have succeeded than failed under the present load. The pool counts them. */
   answers = 0;
+  /** When the line was last empty, by the monotonic clock. */
+  since = NaN;
   readonly #line: Waiter<Member>[] = [];
   /** When a request last left the line, by the monotonic clock. */
   #leftAt = -Infinity;
@@ -34,13 +35,11 @@ export class Waiters<Member> {
     return this.#line.length;
   }
 
-  /** Since when the first one waits, by the monotonic clock. */
-  get since(): number {
-    return this.#line[0]?.since ?? Infinity;
-  }
-
   join({ timeout, signal, timers, explain }: Wait): Promise<Member> {
-    if (this.#line.length === 0 && clock.monotonic() > this.#leftAt + lull) this.answers = 0;
+    if (this.#line.length === 0) {
+      this.since = clock.monotonic();
+      if (this.since > this.#leftAt + lull) this.answers = 0;
+    }
     return new Promise((resolve, reject) => {
       const giveUp = (error: unknown) => {
         end();
@@ -54,7 +53,7 @@ export class Waiters<Member> {
         limit.end();
         stopListening?.();
       };
-      const waiter = { since: clock.monotonic(), resolve, reject, end };
+      const waiter = { resolve, reject, end };
       this.#line.push(waiter);
     });
   }

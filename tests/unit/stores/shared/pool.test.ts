@@ -68,8 +68,13 @@ function poolOf(most = 10, sizes = sqlSizes(most)) {
 
 test('requests that wait only briefly share one connection, and a few jobs get two', async () => {
   const { all, load } = poolOf();
-  await load(2, 500);
+  for (let round = 0; round < 5; round++) {
+    await load(2, 1);
+    await clock.advance(100);
+  }
   assert.equal(all.length, 1);
+  await load(3, 300);
+  assert.equal(all.length, 2);
   for (let round = 0; round < 5; round++) {
     await clock.advance(100);
     await load(10, 300);
