@@ -35,7 +35,8 @@ export class MongoLocks implements MongoCollection, Probe {
       ping: () => this.#hello(),
       judge: (error) => (this.isAnswer(error) ? 'working' : 'broken'),
     };
-    this.#pool = new Pool(() => place, { ...generousSizes, timeout, connectTimeout });
+    // The driver opens only two connections at a time. A crowd of pings would wait there, ahead of the requests.
+    this.#pool = new Pool(() => place, { ...generousSizes, growth: 1, timeout, connectTimeout });
   }
 
   findOneAndUpdate(filter: object, update: object[], options: object): Promise<unknown> {
