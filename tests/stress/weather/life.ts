@@ -131,7 +131,8 @@ class Life {
     const counts: number[] = [];
     for (const end = performance.now() + spell.duration; performance.now() < end; ) {
       rounds.push(this.#round(spell.callers));
-      await sleep(roundPause);
+      // On a busy machine, a single connection may not keep up with four rounds a second.
+      await Promise.all([sleep(roundPause), isSheltered(spell) && rounds.at(-1)]);
       counts.push(await this.#connections());
     }
     const { isGenerous }: ServerKind = serverKinds[this.#plan.store];

@@ -9,7 +9,7 @@ export interface Spell {
   readonly weather: Weather;
   /** In milliseconds. */
   readonly duration: number;
-  /** How many callers take a lock at once, four times a second. */
+  /** How many callers take a lock at once, up to four times a second. */
   readonly callers: number;
   /** Whether a caller waits for a lock that becomes free after the spell. */
   readonly hasWaiter?: boolean;
