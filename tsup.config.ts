@@ -13,6 +13,11 @@ const isLayer = ([name]: readonly [string, string]) => ['opentelemetry', 'testin
 const layers = Object.fromEntries(entries.filter(isLayer));
 const library = Object.fromEntries(entries.filter((entry) => !isLayer(entry)));
 
+/** Small modules that a store shares with `openStore`. */
+const usedByOpen = ['mysql/errors', 'postgres/errors', 'postgres/cancel'].map(
+  (name) => `src/stores/${name}.ts`,
+);
+
 /**
  * Makes every entry import all shared modules, so that these become one file. Otherwise the bundler creates about
  * twenty files: one for each set of entries that share the same modules.
@@ -24,7 +29,8 @@ const withShared: Plugin = {
       .flatMap((folder) =>
         readdirSync(folder, { recursive: true }).map((file) => `${folder}/${file}`),
       )
-      .filter((file) => file.endsWith('.ts'));
+      .filter((file) => file.endsWith('.ts'))
+      .concat(usedByOpen);
     initialOptions.inject = ['shared'];
     // Otherwise the bundler drops these imports, since package.json has `sideEffects: false` and nothing uses them.
     initialOptions.ignoreAnnotations = true;

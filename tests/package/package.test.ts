@@ -13,7 +13,7 @@ import { deadLinks } from './links.js';
 const maxBytes = { part: 19_500, whole: 25_500 };
 
 /** The highest size of the tarball. It has the code twice, for `import` and for `require`, and the manual. */
-const maxPacked = 530_000;
+const maxPacked = 540_000;
 
 const consumer = await Consumer.create();
 after(() => consumer[Symbol.asyncDispose]());
@@ -121,7 +121,7 @@ test('the package has no dependencies', async () => {
 });
 
 const sdk = '@aws-sdk/client-dynamodb';
-const clients = [sdk, 'memcache-client', 'mongodb', 'mysql2/promise', 'pg', 'redis'];
+const clients = [sdk, 'memcache-client', 'mongodb', 'mysql2', 'pg', 'redis'];
 
 /** The other packages that a module imports. */
 const externals: Readonly<Record<string, string[]>> = {
