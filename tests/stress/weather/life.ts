@@ -38,8 +38,11 @@ const limits = {
   calmDials: 3,
   /** While requests hang: one connection for notifications, and three while old ones are cancelled or pinged. */
   growth: 4,
-  /** The same with a connection for each request: up to 64 attempts, 20 releases, and a few others. */
-  generousGrowth: 100,
+  /**
+   * The same with a connection for each request: up to 64 attempts and a few others. On etcd, as many may have just timed
+   * out, and keep their connections for another second.
+   */
+  generousGrowth: 2 * 64 + 8,
   retainedSockets: 12,
 };
 
