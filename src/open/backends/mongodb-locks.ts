@@ -3,7 +3,7 @@
  * busy, and fails that request if the server refuses. So a pool of Dlock lets through only as many requests at once as
  * the driver has connections. To get another one, it sends a ping while all of them are busy.
  */
-import type { Collection, Db } from 'mongodb';
+import type { Collection, Db, MongoClient } from 'mongodb';
 import { clock } from '../../base/clock.js';
 import type { MongoCollection } from '../../stores/mongodb/index.js';
 import { abortAfter } from '../../stores/shared/abort-after.js';
@@ -18,6 +18,9 @@ const notWritablePrimary = 10107;
 /** For how many milliseconds all watches share one try for a second connection. */
 const sparePause = 1_000;
 
+/** Taken before a test can replace it: see `clock.ts`. */
+const { setImmediate } = globalThis;
+
 export class MongoLocks implements MongoCollection, Probe {
   /** `MongoStore` reads the client's settings and state from it. */
   readonly db: Db;
@@ -27,16 +30,30 @@ export class MongoLocks implements MongoCollection, Probe {
   /** The last try for a second connection. `until` is by the monotonic clock. */
   #spare: { readonly opened: Promise<void>; readonly until: number } | undefined;
 
-  constructor(db: Db, collection: Collection, timeout: number, connectTimeout: number) {
-    this.db = db;
+  constructor(
+    client: MongoClient,
+    collection: Collection,
+    timeout: number,
+    connectTimeout: number,
+  ) {
+    this.db = client.db(collection.dbName);
     this.#collection = collection;
     this.#connectTimeout = connectTimeout;
     const place: PooledConnection = {
+      // Requests that have just got their places go first. Otherwise one of them would get the new connection.
+      open: () => new Promise((resolve) => setImmediate(resolve)),
       ping: () => this.#hello(),
       judge: (error) => (this.isAnswer(error) ? 'working' : 'broken'),
     };
-    // The driver opens only two connections at a time. A crowd of pings would wait there, ahead of the requests.
-    this.#pool = new Pool(() => place, { ...generousSizes, growth: 1, timeout, connectTimeout });
+    const available = countIdle(client);
+    // It at most doubles in one step, since a login costs the server more than a request.
+    this.#pool = new Pool(() => place, {
+      ...generousSizes,
+      growth: 1,
+      timeout,
+      connectTimeout,
+      available,
+    });
   }
 
   findOneAndUpdate(filter: object, update: object[], options: object): Promise<unknown> {
@@ -56,7 +73,8 @@ export class MongoLocks implements MongoCollection, Probe {
   }
 
   /** Resolves once the driver has a second connection. A change stream must not take the one that renewals need. */
-  ensureSpare(): Promise<void> {
+  async ensureSpare(): Promise<void> {
+    if (this.#pool.size > 1) return;
     if (!this.#spare || clock.monotonic() >= this.#spare.until) {
       this.#spare = { opened: this.#openSpare(), until: clock.monotonic() + sparePause };
     }
@@ -105,4 +123,18 @@ export class MongoLocks implements MongoCollection, Probe {
       this.db.command({ hello: 1 }, { readPreference: 'primary', signal }),
     );
   }
+}
+
+/** Follows the driver's idle connections. A change stream takes one, and after a failure the driver discards them all. */
+function countIdle(client: MongoClient): () => number {
+  const idle = new Set<string>();
+  const idOf = (event: { address: string; connectionId: unknown }) =>
+    `${event.address} ${event.connectionId}`;
+  client.on('connectionCheckedIn', (event) => idle.add(idOf(event)));
+  client.on('connectionCheckedOut', (event) => idle.delete(idOf(event)));
+  client.on('connectionClosed', (event) => idle.delete(idOf(event)));
+  client.on('connectionPoolCleared', ({ address }) => {
+    for (const id of idle) if (id.startsWith(`${address} `)) idle.delete(id);
+  });
+  return () => idle.size;
 }

@@ -70,12 +70,13 @@ export const mongodb: Backend = {
           connectTimeoutMS: Math.min(timeLimit, Math.max(2 * template.timeout, 2_000)),
           // While there is no primary, the driver connects to each server this often. Its default is twice a second.
           minHeartbeatFrequencyMS: 1_000,
+          // `MongoLocks` paces new connections. A ping that waited for its turn here would get an old one.
+          maxConnecting: 100,
           // Newer drivers would try each refused connection three times.
           ...('maxAdaptiveRetries' in unused.options && { maxAdaptiveRetries: 0 }),
         });
-        const database = databaseOf(client);
-        const direct = database.collection(collection);
-        const locks = new MongoLocks(database, direct, template.timeout, timeLimit);
+        const direct = databaseOf(client).collection(collection);
+        const locks = new MongoLocks(client, direct, template.timeout, timeLimit);
         atClose(() => Promise.all([locks.close(), close(client, graceOf(template.timeout))]));
         client.on('serverHeartbeatFailed', ({ failure }) => failed(failure));
         client.on('connectionCheckOutFailed', (event) => {

@@ -11,4 +11,14 @@ describe('an opened store in bad weather', { concurrency: true }, () => {
       assert.deepEqual(await live(planOf(store as StoreName, 1, 4)), []);
     });
   }
+
+  const { skip } = serverKinds.mongodb;
+  test('mongodb gives no request a connection that is still being opened', { skip }, async () => {
+    const spells = [
+      { weather: 'flapping', duration: 2_000, callers: 3 },
+      { weather: 'ignored', duration: 8_000, callers: 8, hasWaiter: true },
+      { weather: 'refused', duration: 2_000, callers: 1 },
+    ] as const;
+    assert.deepEqual(await live({ store: 'mongodb', seed: 2, delay: 10, spells }), []);
+  });
 });

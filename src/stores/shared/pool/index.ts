@@ -64,9 +64,14 @@ export class Pool<Connection extends PooledConnection> {
    */
   get capacity(): number {
     const { usual, most } = this.#settings;
-    const working = this.#count('idle', 'busy');
+    const working = this.size;
     const isRefused = clock.monotonic() < this.#refusals.nextTry(true);
     return (isRefused && working) || Math.min(most, 2 * Math.max(usual, working));
+  }
+
+  /** How many connections are idle or in use. */
+  get size(): number {
+    return this.#count('idle', 'busy');
   }
 
   /** See `obstacle` of a store. */
@@ -133,6 +138,9 @@ export class Pool<Connection extends PooledConnection> {
   }
 
   #takeIdle(): Member<Connection> | undefined {
+    const available = this.#settings.available?.() ?? Infinity;
+    while (this.#idle[0] && this.#idle.length > available && this.size > 1)
+      void this.#drop(this.#idle[0]);
     const member = this.#idle.at(-1);
     if (!member?.isTrusted || this.#hasGotStuck(member.since)) return undefined;
     member.lend();
@@ -187,7 +195,7 @@ export class Pool<Connection extends PooledConnection> {
   #nextOpening(isUnderLoad: boolean): number {
     const { since } = this.#waiters;
     const { usual, most, growth, patience, timeout } = this.#settings;
-    const [working, opening] = [this.#count('idle', 'busy'), this.#count('opening')];
+    const [working, opening] = [this.size, this.#count('opening')];
     // Connections that leave a ping unanswered are probably dead, and must not keep new ones out.
     const asked = this.#count('asked');
     if (this.#members.size - asked >= (isUnderLoad ? most : usual)) return Infinity;
@@ -231,7 +239,7 @@ export class Pool<Connection extends PooledConnection> {
     member.rest();
     const { most, kept } = this.#settings;
     // A connection may answer its ping after a new one has taken its place.
-    if (this.#members.size > most && this.#count('idle', 'busy') > most) {
+    if (this.#members.size > most && this.size > most) {
       void this.#drop(member, 'goodbye');
       return;
     }
@@ -259,7 +267,7 @@ export class Pool<Connection extends PooledConnection> {
   #shrink(): void {
     const { kept, idleTime } = this.#settings;
     this.#shrinking = undefined;
-    while (this.#idle[0] && this.#count('idle', 'busy') > kept) {
+    while (this.#idle[0] && this.size > kept) {
       const left = this.#idle[0].since + idleTime - clock.monotonic();
       if (left > 0) {
         this.#shrinking = outsideCallers(() => new Alarm(() => this.#shrink()));

@@ -5,6 +5,8 @@ export interface PoolSettings extends PoolSizes {
   readonly timeout: number;
   /** For connecting, logging in and the first ping together. */
   readonly connectTimeout: number;
+  /** If a client owns the real connections: how many of them are idle. The pool keeps no more idle ones than that. */
+  readonly available?: () => number;
 }
 
 interface PoolSizes {
