@@ -8,6 +8,7 @@ import { createConnection } from 'mysql2/promise';
 import { eventually } from '../../../src/testing/fixture.js';
 import { dlock } from '../../support/command.js';
 import { passOn, startProxy } from '../../support/proxy/proxy.js';
+import { mysqlWithoutTls } from '../../support/servers/kinds.js';
 import { listenOnFreePort } from '../../support/servers/ports.js';
 import { startPostgres } from '../../support/servers/postgres.js';
 import { startMysql } from '../../support/servers.js';
@@ -15,7 +16,7 @@ import { starts } from './backends.js';
 
 for (const [name, start, path] of [
   ['PostgreSQL', () => startPostgres(), ''],
-  ['MySQL', () => startMysql(['--skip-ssl']), '/mysql'],
+  ['MySQL', () => startMysql(mysqlWithoutTls), '/mysql'],
 ] as const) {
   test(`${name} without TLS: each login is one connection, also if it is refused`, async () => {
     await using server = await start();
@@ -38,7 +39,7 @@ for (const [name, start, path] of [
 }
 
 test('MySQL counts no aborted connection of a store that is closed, or of the command', async () => {
-  await using server = await startMysql(['--skip-ssl']);
+  await using server = await startMysql(mysqlWithoutTls);
   await using admin = await createConnection(server.url);
   const status = async (pattern: string) =>
     (await admin.query(`SHOW GLOBAL STATUS LIKE '${pattern}'`))[0];

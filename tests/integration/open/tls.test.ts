@@ -9,6 +9,7 @@ import { Client } from 'pg';
 import { eventually } from '../../../src/testing/fixture.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import { startTlsEtcd } from '../../support/servers/etcd.js';
+import { mysqlWithoutTls } from '../../support/servers/kinds.js';
 import { ask, onFreePort } from '../../support/servers/ports.js';
 import { startPostgres } from '../../support/servers/postgres.js';
 import { startTlsRedis } from '../../support/servers/tls.js';
@@ -109,7 +110,7 @@ test('MySQL', async () => {
     ['ssl={"rejectUnauthorized":true}', untrusted],
     ['ssl=Amazon%20RDS', untrusted],
   ]);
-  await using plain = await startMysql(['--skip-ssl']);
+  await using plain = await startMysql(mysqlWithoutTls);
   const requests = [own, 'ssl=1', 'ssl-mode=REQUIRED', 'ssl=true&ssl-mode=PREFERRED'];
   await assertEach(`${plain.url}/mysql`, [
     ['ssl-mode=DISABLED', ran],

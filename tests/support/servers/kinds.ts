@@ -68,6 +68,9 @@ export const memcached: ServerKind = {
 /** The server of MySQL, which Debian does not have. Without it, the tests use MariaDB. */
 const mysqld = process.env.DLOCK_TEST_MYSQL_PROGRAM;
 
+/** MySQL 8.4 no longer has `--skip-ssl`. */
+export const mysqlWithoutTls = [mysqld ? '--tls-version=' : '--skip-ssl'];
+
 const mysqlPath = (): string => locate(mariadb.program) ?? mariadb.program;
 
 function mysqlFiles(folder: string): string[] {

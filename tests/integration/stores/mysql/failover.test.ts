@@ -71,10 +71,13 @@ describe('mysql: a failover', { concurrency: true }, () => {
     const opened = Object.entries(pools).map(([name, open]) => ({ name, ...open(endpoint.port) }));
     const builder = openKnex(endpoint.port);
     const single = await mysql2.createConnection(address(endpoint.port));
-    t.after(async () => {
-      single.destroy();
-      for (const each of [builder, ...opened]) await each[Symbol.asyncDispose]();
-    });
+    // Before the endpoint is closed: a pool of mysql2 fails to end a connection that is being cut.
+    await using _ = {
+      async [Symbol.asyncDispose]() {
+        single.destroy();
+        for (const each of [builder, ...opened]) await each[Symbol.asyncDispose]();
+      },
+    };
     const kept = {
       'a function': new MysqlStore(builder.ask),
       'a connection': new MysqlStore(single),
