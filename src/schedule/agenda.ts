@@ -1,24 +1,28 @@
-/** Follows the clock: knows which run is the latest due one, and has each earlier run audited. */
+/** Follows the clock: knows which run is the latest due one, and has the runs audited for which nobody here stands by. */
 import { clock } from '../base/clock.js';
-import { audit } from './audit.js';
-import { tolerance } from './backlog.js';
+import { type AuditTerms, audit } from './audit.js';
 import { DueRun } from './due-run.js';
 import type { Plan } from './plan.js';
-import { shortestRetain } from './records.js';
+import { hasSucceeded, shortestRetain } from './records.js';
+import { handOn, isHandedOn } from './reload.js';
+import { tolerance } from './witness.js';
 
 export class Agenda {
   /** When the next run is due. */
   next: number;
+  /** Called when an audit finds that this server is to stand by for the latest run. */
+  onResume = () => {};
   readonly #plan: Plan;
+  readonly #audited = new Set<DueRun>();
   #latest: DueRun | undefined;
   /** The latest time that the clock has shown. */
   #seen: number;
 
-  /** @param first the run that was due before `start`, if this server takes part in it. */
-  constructor(plan: Plan, start: number, first: DueRun | undefined) {
+  constructor(plan: Plan) {
+    const start = clock.wall();
     this.#plan = plan;
     this.#seen = start;
-    this.#latest = first;
+    this.#latest = runBefore(plan, start);
     this.next = plan.timetable.after(start);
   }
 
@@ -28,6 +32,7 @@ export class Agenda {
     // A clock that was far ahead has been corrected. Do not wait for it to get there again.
     if (time < this.#seen - shortestRetain) {
       this.#seen = time;
+      this.#latest?.supersede();
       this.#latest = undefined;
       this.next = this.#plan.timetable.after(time);
     }
@@ -36,21 +41,75 @@ export class Agenda {
     return this.#latest;
   }
 
+  /** Begins an audit in the background, unless the run has one. */
+  audit(run: DueRun, terms: AuditTerms = {}): void {
+    if (run.state === 'ended' || this.#audited.has(run)) return;
+    this.#audited.add(run);
+    const end = (isResumed: boolean) => {
+      this.#audited.delete(run);
+      if (!isResumed) return;
+      run.state = 'due';
+      this.onResume();
+    };
+    this.#plan.shutdown.track(audit(this.#plan, run, terms).then(end));
+  }
+
+  /**
+   * At the start, audits the last two runs: the earlier one may have overrun, so that no server was left to notice. Of
+   * the runs that never began, only the last one that this server does not catch up is reported. It stands for all
+   * before it.
+   */
+  auditEarlierRuns(latest: DueRun): void {
+    const plan = this.#plan;
+    if (plan.catchUp === 0) return;
+    // The first success may also have been that of the latest run, or of one after it.
+    const isExpected = async () =>
+      (await hasSucceeded(plan)) && latest.isLatest && !(await latest.records.isDone());
+    const isCaughtUp = latest.part === 'due';
+    const time = plan.timetable.latest(latest.slot.time - 1);
+    const earlier = time === -Infinity ? undefined : new DueRun(plan, time, 'late');
+    earlier?.supersede();
+    if (earlier?.records.areKept) this.audit(earlier, isCaughtUp ? { isExpected } : {});
+    if (!isCaughtUp && latest.records.areKept) this.audit(latest, { isExpected });
+  }
+
+  /** When the job stops: leaves a run that is due at this very moment to the job that replaces this one. */
+  handOn(): void {
+    const run = this.latest();
+    // With `catchUp: 0`, a run that is interrupted is not resumed.
+    const isOver = run?.state === 'ended' || (run?.state === 'running' && this.#plan.catchUp === 0);
+    if (run?.part === 'due' && !isOver) handOn(this.#plan, run.slot.time);
+    handOn(this.#plan, this.next);
+  }
+
   #advance(time: number): void {
     const plan = this.#plan;
     const { timetable } = plan;
-    // A server whose clock is a little behind may just be beginning the run that has passed here.
-    const close = (passed: DueRun) => audit(plan, passed, tolerance);
-    if (this.#latest) close(this.#latest);
-    let run = new DueRun(plan, this.next);
+    if (this.#latest) this.#close(this.#latest);
+    let run = new DueRun(plan, this.next, 'due');
     while (run.slot.end <= time) {
-      close(run);
+      this.#close(run);
       // One report stands for all runs that the store has forgotten.
       const oldestKept = run.records.areKept ? 0 : timetable.after(time - run.records.retain);
       const following = Math.min(oldestKept, timetable.latest(time));
-      run = new DueRun(plan, Math.max(run.slot.end, following));
+      run = new DueRun(plan, Math.max(run.slot.end, following), 'due');
     }
     this.#latest = run;
     this.next = run.slot.end;
   }
+
+  #close(run: DueRun): void {
+    run.supersede();
+    // A server whose clock is a little behind may just be beginning the run that has passed here.
+    this.audit(run, { delay: tolerance });
+  }
+}
+
+/** The run that was due before `start`, unless this server ignores it. */
+function runBefore(plan: Plan, start: number): DueRun | undefined {
+  const { timetable, catchUp } = plan;
+  const time = timetable.latest(start);
+  if (isHandedOn(plan, time)) return new DueRun(plan, time, 'due');
+  if (catchUp === 0 || time === -Infinity) return undefined;
+  return new DueRun(plan, time, start - time <= (catchUp ?? -1) ? 'due' : 'late');
 }

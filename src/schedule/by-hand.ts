@@ -14,15 +14,18 @@ export async function runByHand(
   const records = new RunRecords(plan, time === undefined ? extraSlot(plan) : readSlot(plan, time));
   const lock = await lockJob(plan, 0);
   if (!lock) return { ran: false, reason: 'held' };
+  plan.heldByHandUntil = Infinity;
   try {
     const attempts = await records.read();
     if (attempts === 'done') return { ran: false, reason: 'done' };
     const result = await runAttempt(plan, records, lock.lease, attempts.count + 1);
+    const isDone = 'isDone' in result ? result.isDone : result.outcome === 'ran';
+    if (isDone) addToHistory(plan, 'success by hand');
     if ('error' in result) throw result.error;
     if (result.outcome !== 'ran') return { ran: false, reason: result.outcome };
-    addToHistory(plan, 'success by hand');
     return { ran: true, value: result.value };
   } finally {
+    plan.heldByHandUntil = clock.wall();
     await lock.release();
   }
 }
@@ -45,7 +48,10 @@ function readSlot({ name, timetable }: Plan, given: Date | string): Slot {
   const kinds = 'be a Date, or a period such as "2026-11-24T05:00:00Z"';
   must(TypeError, !Number.isNaN(time), 'The time of a run', kinds, given);
   const slot = slotAt(timetable, timetable.after(time - 1));
-  const due = `be one at which the job is due, such as "${slot.period}"`;
+  // A run in the future would be done now, and skipped when it is due.
+  const latest = timetable.latest(clock.wall());
+  const example = latest === -Infinity ? '' : `, such as "${slotAt(timetable, latest).period}"`;
+  const due = `be one at which the job is due${example}`;
   must(RangeError, slot.time === time, 'The time of a run', due, new Date(time).toISOString());
   return slot;
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/clock.js';
 import { isPeriodLock } from '../../../src/base/names.js';
+import { acquire, tryAcquire } from '../../../src/index.js';
 import { cut } from '../../support/scripted-store.js';
 import {
   attempts,
@@ -70,16 +71,42 @@ test('processes stay away from a run that has killed three of them, and report i
   assert.match(errors.join(), /^[^,]*given up the run .*T05:00:00Z.*attempt 3 was interrupted/);
 });
 
-test('a process that stays away does not give up a run that another server is about to do', async () => {
+test('three deaths also end a run that catchUp covers', async () => {
+  for (const round of [1, 2, 3, 4]) {
+    dyingServer({ catchUp: '1h' });
+    await until(round * 3 * minute);
+  }
+  assert.deepEqual([attempts, outcomes.at(-1)], [[1, 2, 3], 'missed, given up']);
+});
+
+test('three lost leases end a run on the servers that stood by for it', async () => {
+  for (const _ of 'ab') server(() => clock.block(40_000));
+  await until(hour - 1);
+  assert.deepEqual(attempts, [1, 2, 3]);
+  assert.equal(outcomes.filter((outcome) => outcome === 'missed, given up').length, 2);
+});
+
+test('a run is not given up while a server of 1.0.0 holds the lock to begin it', async () => {
   for (const round of [1, 2, 3]) {
     dyingServer();
     await until(round * 3 * minute);
   }
+  const pausing = await acquire(shared.memory, 'import');
   server();
-  await clock.advance(1_000);
-  server(undefined, { catchUp: '1h' });
   await until(15 * minute);
-  assert.deepEqual([attempts, errors], [[1, 2, 3, 4], []]);
+  assert.deepEqual(errors, []);
+  await pausing.release();
+  await until(17 * minute);
+  assert.deepEqual(outcomes.at(-1), 'missed, given up');
+});
+
+test('a body that a stop ends with an error of its own is resumed, and the error is reported', async () => {
+  const job = server((lease) => working(hour)(lease).then(failing));
+  await until(1_000);
+  await clock.passing(job.stop());
+  server();
+  await until(2 * minute);
+  assert.deepEqual([outcomes, errors], [['stopped', 'ran'], ['Error: no data']]);
 });
 
 test('a process that starts leaves a run alone whose last attempt threw', async () => {
@@ -132,10 +159,77 @@ test('the only server tries again after growing pauses, and gives up with the la
   assert.deepEqual(attempts, [1, 2, 3, 4, 1]);
   assert.deepEqual(
     runs.slice(0, 4).map(({ start }) => start),
-    [0, 30_750, 62_250, 95_250],
+    [0, 32_500, 66_000, 101_500],
   );
   assert.equal(heard[4]?.code, 'ERR_DLOCK_RUN_GIVEN_UP');
   assert.equal(heard[4]?.cause, heard[3]);
+});
+
+for (const count of [1, 4]) {
+  test(`retryDelay doubles with each attempt on ${count} of 4 servers, and the lock is free meanwhile`, async () => {
+    for (let index = 0; index < count; index++) server(failing, { attempts: 4, retryDelay: '5m' });
+    await until(10_000);
+    await ((await tryAcquire(shared.memory, 'import')) ?? assert.fail('held')).release();
+    await until(hour - 1);
+    const pauses = runs
+      .slice(1)
+      .map(({ start }, index) => start - Number(runs[index]?.end) - 30_000);
+    assert.deepEqual(
+      pauses.map((ms) => Math.floor(ms / minute)),
+      [5, 10, 20],
+    );
+  });
+}
+
+test('after a failure, another server goes first', async () => {
+  server((lease) => working(minute)(lease).then(failing), { attempts: 3 });
+  server(undefined, { attempts: 3 });
+  await until(10 * minute);
+  assert.deepEqual(
+    [attempts, outcomes],
+    [
+      [1, 2],
+      ['failed', 'ran', 'done'],
+    ],
+  );
+});
+
+test('a short pause does not cost a server with wait: 0 the run', async () => {
+  server(failing);
+  await until(minute);
+  server(undefined, { wait: 0, catchUp: '1h' });
+  await until(3 * minute);
+  assert.deepEqual(outcomes, ['failed', 'ran']);
+});
+
+test('a process that starts during the pause of another server resumes the attempt of that one', async () => {
+  const options = { retryDelay: '5m' };
+  server(failing, options);
+  const second = server(working(hour), options);
+  await until(minute);
+  server(undefined, options);
+  await until(7 * minute);
+  await clock.passing(second.stop());
+  await until(10 * minute);
+  assert.deepEqual(outcomes, ['failed', 'stopped', 'ran']);
+});
+
+for (const [title, step] of [
+  ['reaches beyond the next due time', 0],
+  ['is passed by a step of the clock', 55 * minute],
+] as const) {
+  test(`a pause that ${title} does not delay the next run`, async () => {
+    server(() => runs.length === 1 && failing(), { attempts: 2, retryDelay: '2h' });
+    await until(minute);
+    clock.step(step);
+    await until(hour + 1);
+    assert.equal(Math.floor(Number(runs[1]?.start) / 10), hour / 10);
+  });
+}
+
+test('an invalid retryDelay is refused', () => {
+  for (const retryDelay of [-1, 'soon', Infinity])
+    assert.throws(() => server(undefined, { retryDelay }), /retryDelay of job "import"/);
 });
 
 test('with attempts left, a process that starts repeats a run that threw', async () => {
@@ -222,11 +316,22 @@ test('stop with `wait` starts nothing new, neither a takeover nor the next run',
   assert.deepEqual([times(), outcomes], [['05:00:00'], ['stopped', 'ran']]);
 });
 
+for (const wait of ['25s', 25_000]) {
+  test(`stop(${JSON.stringify(wait)}) waits that long`, async () => {
+    const job = server(working(hour));
+    await until(0);
+    await clock.passing(job.stop(wait));
+    assert.equal(runs[0]?.end, 25_000);
+  });
+}
+
 test('stop refuses invalid options, but can be a listener', async () => {
   const job = server();
   await assert.rejects(job.stop({ timeout: '5s' } as never), /Did you mean "wait"/);
   await assert.rejects(job.stop({ wait: 'soon' }), /wait of stop\(\) of job "import"/);
+  await assert.rejects(job.stop('25'), /have a unit/);
   assert.ok(job.next);
-  for (const argument of ['SIGTERM', new Event('abort')]) await job.stop(argument as never);
+  for (const argument of ['SIGTERM', 'shutdown', -2, new Event('abort')])
+    await job.stop(argument as never);
   assert.equal(job.next, undefined);
 });

@@ -5,13 +5,13 @@ import { pause } from '../../../src/base/clock.js';
 import type { LockStore } from '../../../src/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { clock, connect, elapsed, errors, shared, until } from './fleet.js';
+import { clock, connect, elapsed, errors, hour, minute, shared, until } from './fleet.js';
 
 const count = 150;
 const ttl = 30_000;
 
 /** Returns when each body has started. `delayOf` gets the name of each lock that is acquired. */
-function tenants(delayOf: (name: string) => number = () => 10): number[] {
+function tenants(delayOf: (name: string) => number = () => 10, jobs = count): number[] {
   clock.step(-20_000);
   const near = connect();
   const store: LockStore = {
@@ -21,7 +21,7 @@ function tenants(delayOf: (name: string) => number = () => 10): number[] {
   };
   const starts: number[] = [];
   const onError = (error: unknown) => errors.push(`${error}`);
-  for (let index = 0; index < count; index++) {
+  for (let index = 0; index < jobs; index++) {
     schedule(store, `tenant ${index}`, '@hourly', () => starts.push(elapsed()), { onError });
   }
   return starts;
@@ -52,6 +52,28 @@ for (const [what, delayOf, disturb] of [
     assert.equal(starts.length, count);
   });
 }
+
+test('if the store forgets everything just before the due time, late runs get the pause', async () => {
+  const starts = tenants();
+  await until(-1);
+  shared.memory = new MemoryStore();
+  await until(ttl - 1);
+  assert.ok(Math.max(...starts) < 1_500, `the last has started after ${Math.max(...starts)} ms`);
+});
+
+test('a store that has restarted empty some seconds before the due time costs no pause', async () => {
+  const starts = tenants();
+  await until(-5_000);
+  shared.memory = new MemoryStore();
+  await until(ttl - 1);
+  assert.equal(starts.length, count);
+});
+
+test('a store that hangs is reported within a minute, long before each job has had its turn', async () => {
+  tenants(() => (elapsed() < 0 ? 10 : hour), 500);
+  await until(minute);
+  assert.match(`${errors[0]}`, /cannot start the run/);
+});
 
 test('the jobs of a store share the check at the start, and each hears of its failure', async () => {
   const checks: string[] = [];

@@ -1,6 +1,7 @@
 /** `job.run`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { pause } from '../../../src/base/clock.js';
 import { acquire } from '../../../src/index.js';
 import {
   attempts,
@@ -64,6 +65,28 @@ test('a run that was done ahead of its time is not repeated when it is due', asy
   assert.deepEqual(outcomes, ['ran', 'ran', 'ran', 'ran', 'done']);
 });
 
+test('with wait: 0, a run that the same job has kept from starting is reported', async () => {
+  const job = server(working(10_000), { wait: 0 });
+  await clock.passing(job.run());
+  await until(3 * minute);
+  assert.deepEqual(outcomes, ['held', 'missed']);
+});
+
+test('a process that has just started is never refused by its own look at earlier runs', async () => {
+  const old = server();
+  await until(minute);
+  await old.stop();
+  clock.block(10 * hour);
+  const store = connect();
+  const release: typeof store.release = (...request) =>
+    pause(2_000).then(() => store.release(...request));
+  const job = server(working(5_000), { store: { ...store, release } });
+  for (let hours = 1; hours < 10; hours++) {
+    const outcome = await clock.passing(job.run(new Date(five + hours * hour)));
+    assert.equal(outcome.ran, true);
+  }
+});
+
 test('stop aborts a run by hand and waits for it, and later ones are refused', async () => {
   const job = server(working(hour), { pattern: '@daily' });
   const aborted = assert.rejects(job.run(), { name: 'AbortError' });
@@ -78,7 +101,7 @@ test('run(time) refuses a time at which the job is not due, before any request',
   const job = server(undefined, { pattern: '@daily' });
   await until(0);
   shared.requests = 0;
-  await assert.rejects(job.run(period), /job is due, such as "2027-01-02T00:00:00Z"/);
+  await assert.rejects(job.run(period), /job is due, such as "2027-01-01T00:00:00Z"/);
   for (const time of ['2027-01-02T00:00', 'Z', new Date(NaN), five, null, {}]) {
     await assert.rejects(job.run(time as never), /must be a Date, or a period such as/);
   }

@@ -2,10 +2,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/clock.js';
+import { periodLock } from '../../../src/base/names.js';
+import type { LockStore } from '../../../src/index.js';
 import { historyLife, lastRecord } from '../../../src/schedule/format.js';
+import { cut } from '../../support/scripted-store.js';
 import {
   abandonBody,
   clock,
+  connect,
   dyingServer,
   errors,
   events,
@@ -115,7 +119,86 @@ test('a process that starts does not report a run that another server is about t
   shared.isDown = false;
   server();
   await until(hour + 3 * minute);
-  assert.deepEqual([events, errors], [['05:00 ran', '06:00 ran', '06:00 done'], []]);
+  assert.deepEqual([events, errors], [['05:00 ran', '06:00 ran'], []]);
+});
+
+test('with catchUp, one report stands for the runs before the latest', async () => {
+  const old = server();
+  await until(minute);
+  await old.stop();
+  clock.block(3.1 * hour);
+  server(undefined, { catchUp: '1d' });
+  await clock.advance(2 * minute);
+  assert.deepEqual(events, ['05:00 ran', '07:00 missed', '08:00 ran']);
+  assert.match(errors.join(), /due before the job was scheduled here/);
+});
+
+test('a server that stops a run when the next one is due reports it', async () => {
+  const job = server(working(3 * hour));
+  await until(2.5 * hour);
+  await clock.passing(job.stop());
+  assert.deepEqual(events, ['06:00 missed', '05:00 stopped', '05:00 missed']);
+});
+
+for (const [title, stopAt, catchUp] of [
+  ['just before', -5, undefined],
+  ['at', 0, undefined],
+  ['at', 0, 0],
+] as const) {
+  test(`a job that is reloaded ${title} the due time does that run, with catchUp: ${catchUp}`, async () => {
+    const store = connect();
+    const old = server(undefined, { store, catchUp });
+    await until(-10);
+    clock.block(10 + stopAt);
+    await old.stop();
+    await clock.advance(10);
+    server(undefined, { store, catchUp });
+    await until(2 * minute);
+    assert.deepEqual([times(), errors], [['05:00:00'], []]);
+  });
+}
+
+test('with wait: 0, a job that is reloaded waits for the lock that the old one is giving back', async () => {
+  const near = connect();
+  const store: LockStore = {
+    ...near,
+    acquire: (...request) => near.acquire(...request).finally(() => pause(5)),
+    release: (...request) => pause(50).then(() => near.release(...request)),
+  };
+  const old = server(undefined, { store, wait: 0 });
+  await until(1);
+  void old.stop();
+  server(undefined, { store, wait: 0 });
+  await until(2 * minute);
+  assert.deepEqual([times(), errors], [['05:00:00'], []]);
+});
+
+/** A store whose `recordIn` commits at once. */
+function recording(): LockStore {
+  const record = async (_: unknown, name: string, token: string, heir: string, ttl: number) =>
+    (await shared.memory.release(name, token)) &&
+    (await shared.memory.acquire(name, heir, ttl)).granted;
+  return { ...connect(), record };
+}
+
+test('a run that throws after its commit is done, and is not given up', async () => {
+  server((_, { recordIn }) => recordIn(async () => {}).then(failing), {
+    store: recording(),
+    attempts: 1,
+  });
+  await until(hour - 1);
+  assert.deepEqual([outcomes, errors], [['failed', 'done'], ['Error: no data']]);
+});
+
+test('a transaction that blocks the record of the run is no outage', async () => {
+  server(working(5 * minute));
+  const store = recording();
+  const isBlocked = (name: string) => name === periodLock('import', period) && !runs[0]?.end;
+  const extend: LockStore['extend'] = (name, ...rest) =>
+    isBlocked(name) ? Promise.reject(cut) : store.extend(name, ...rest);
+  server(undefined, { store: { ...store, extend } });
+  await until(6 * minute);
+  assert.deepEqual([outcomes, errors], [['ran', 'done'], []]);
 });
 
 test('after a suspension, a server reports only the runs that no other server did', async () => {

@@ -1,0 +1,59 @@
+/** Checks the store when a job starts. */
+import { onAbort } from '../base/abort.js';
+import type { StoreError } from '../base/errors.js';
+import { periodLock } from '../base/names.js';
+import { LockRequest, storeErrorOf } from '../lease/request.js';
+import { newToken } from '../lease/token.js';
+import type { LockStore } from '../store.js';
+import { sleepUnlessAborted } from '../waiting/sleep.js';
+import type { Plan } from './plan.js';
+import { reportError } from './report.js';
+
+/** A request that is on its way, with the jobs that wait for it. */
+interface Check {
+  readonly jobs: Set<Plan>;
+  readonly cancel: AbortController;
+}
+
+const checks = new WeakMap<LockStore, Check | 'passed'>();
+
+/**
+ * Reports a wrong password or a missing table now, rather than at the first run. The jobs of a store share one request,
+ * which leaves their own locks alone. After a failure, a job that starts later checks again.
+ */
+export function checkStore(plan: Plan): void {
+  const { store } = plan;
+  const known = checks.get(store);
+  if (known === 'passed') return;
+  const check = known ?? { jobs: new Set<Plan>(), cancel: new AbortController() };
+  const { jobs, cancel } = check;
+  jobs.add(plan);
+  const stopListening = onAbort(plan.shutdown.stopping, () => {
+    if (jobs.delete(plan) && jobs.size === 0 && checks.get(store) === check) {
+      checks.delete(store);
+      cancel.abort();
+    }
+    stopListening();
+  });
+  if (known) return;
+  checks.set(store, check);
+  void send(plan, check);
+}
+
+async function send({ store, name, terms }: Plan, { jobs, cancel }: Check): Promise<void> {
+  const lock = { store, name: periodLock(name, 'startup check') };
+  const request = new LockRequest(lock, newToken(), terms);
+  // Its time limit must not run out while the application is still creating jobs.
+  await sleepUnlessAborted(0, cancel.signal);
+  try {
+    cancel.signal.throwIfAborted();
+    await request.attempt(cancel.signal);
+    checks.set(store, 'passed');
+  } catch (error) {
+    if (!cancel.signal.aborted) checks.delete(store);
+    const { cause } = error as StoreError;
+    for (const job of jobs) void reportError(job, storeErrorOf(job.name, 'acquire', cause));
+  }
+  jobs.clear();
+  if (request.isSent) request.giveBack();
+}

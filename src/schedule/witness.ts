@@ -1,0 +1,75 @@
+/**
+ * Shows that a store has kept its locks since a due time. A job that gets its lock late usually pauses for one ttl,
+ * since the store may have forgotten an earlier holder. With thousands of jobs, most get their locks late. They need no
+ * pause if two things hold:
+ *
+ * - The store has answered in every second since the due time, so no node has failed over.
+ * - It still has the witness, a record from before the due time, so it has not restarted empty between two answers.
+ */
+import { randomUUID } from 'node:crypto';
+import { clock } from '../base/clock.js';
+import { doneToken, recordLock } from '../base/names.js';
+import { LockRequest } from '../lease/request.js';
+import type { Plan } from './plan.js';
+
+/** A store that answers within this many milliseconds has had no time for a failover. */
+export const tolerance = 1_000;
+
+const recordLife = 3_600_000;
+
+/** All times are by the wall clock, as due times are. */
+export class Witness {
+  #record: LockRequest | undefined;
+  /** Until when the store may have lost data unnoticed. */
+  #doubtUntil = -Infinity;
+  #lastTurnAt = -Infinity;
+  #renewal = Promise.resolve();
+  #nextRenewal: Promise<void> | undefined;
+
+  /** Notes the end of a turn in the line. */
+  noteTurn(isInTime: boolean): void {
+    const time = clock.wall();
+    if (!isInTime) this.#doubt(time);
+    // After an idle time or a suspension, only the last second is accounted for.
+    else if (time - this.#lastTurnAt > tolerance) this.#doubt(time - tolerance);
+    this.#lastTurnAt = time;
+  }
+
+  /** Whether a lock that has just been granted needs no pause, if it was free at `time`. */
+  async vouchesFor(plan: Plan, time: number): Promise<boolean> {
+    if (clock.wall() <= time + tolerance) return true;
+    if (!this.#record || this.#doubtUntil >= time) return false;
+    await this.renew(plan);
+    return this.#doubtUntil < time;
+  }
+
+  /** Never rejects. Callers share a request, but only one that is sent after their call. */
+  renew(plan: Plan): Promise<void> {
+    this.#nextRenewal ??= this.#renewal.then(() => {
+      this.#nextRenewal = undefined;
+      this.#renewal = this.#extendOrReplace(plan);
+      return this.#renewal;
+    });
+    return this.#nextRenewal;
+  }
+
+  async #extendOrReplace({ store, name, terms: { timeout } }: Plan): Promise<void> {
+    const ttl = Math.min(recordLife, store.maxTtl ?? Infinity);
+    try {
+      if (await this.#record?.extend(ttl)) return;
+      this.#record = undefined;
+      const lock = { store, name: recordLock(name, 'backlog', randomUUID()) };
+      const record = new LockRequest(lock, doneToken, { ttl, timeout });
+      await record.acquire();
+      this.#record = record;
+    } catch {
+      // It is published as an event.
+    }
+    this.#doubt(clock.wall());
+  }
+
+  #doubt(until: number): void {
+    // The clock may have been far ahead, and corrected since.
+    this.#doubtUntil = Math.min(Math.max(this.#doubtUntil, until), clock.wall());
+  }
+}
