@@ -79,6 +79,8 @@ export type Invariant =
   | 'a run does not begin before it is due'
   | 'a run begins at most `attempts` times'
   | 'each attempt has a higher number'
+  | 'without `attempts`, three deaths end a run'
+  | 'a retry waits for `retryDelay`, which doubles'
   | 'without `attempts`, a server does not repeat its own failure'
   | 'a process that starts only resumes an interrupted run'
   | 'a stopped job begins nothing'

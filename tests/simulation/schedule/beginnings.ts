@@ -1,6 +1,6 @@
 /** Checks whether a body may begin. Each exception here is one that the manual lists. */
 import { must } from '../invariants.js';
-import { type Attempt, type History, hasReported, named, outages } from './history.js';
+import { type Attempt, type History, hasReported, named, outages, retryPause } from './history.js';
 
 /** A first attempt within this many milliseconds of the due time gets no pause. */
 const punctual = 1_000;
@@ -12,20 +12,27 @@ export function checkBeginning(history: History, attempt: Attempt): void {
   for (const other of history.running) {
     if (other.run.job !== run.job || !other.isAtWork()) continue;
     const details = `${about} beside ${named(other.run)} on ${other.member.process.name}`;
-    must(wasPunctualAfterLoss(history, attempt), 'a job runs one body at a time', details);
+    // `job.run` never pauses.
+    const isExcused = attempt.isByHand
+      ? history.had(['data loss'], start - history.script.options.ttl)
+      : wasPunctualAfterLoss(history, attempt);
+    must(isExcused, 'a job runs one body at a time', details);
   }
   for (const earlier of run.attempts) {
     if (earlier.end?.how !== 'succeeded') continue;
     must(mayBeUnrecorded(history, earlier), 'a run that has succeeded does not begin again', about);
   }
   const isDue = member.process.wall() >= run.wall || member.clockSteps > 0;
-  must(isDue, 'a run does not begin before it is due', about);
+  must(isDue || attempt.isByHand, 'a run does not begin before it is due', about);
   // With `wait`, an attempt that the store has just counted still begins.
   const { at = Infinity, wait = 0 } = member.stopped ?? {};
   const isCounted =
     wait > 0 && (start <= at + history.script.store.timeout || history.had(['stall'], at));
   must(start <= at || isCounted, 'a stopped job begins nothing', about);
   checkCount(history, attempt, about);
+  if (attempt.isByHand) return;
+  checkDeaths(history, attempt, about);
+  checkRetryDelay(history, attempt, about);
   if (member.startWall >= run.wall) checkResumption(history, attempt, about);
 }
 
@@ -57,7 +64,7 @@ function mayBeUnrecorded(history: History, { member, run, start, end }: Attempt)
 
 function checkCount(
   history: History,
-  { member, run, number, start }: Attempt,
+  { member, run, number, start, isByHand }: Attempt,
   about: string,
 ): void {
   const { attempts, ttl } = history.script.options;
@@ -66,10 +73,35 @@ function checkCount(
     (each) => !history.had(['data loss'], each.start - ttl, start),
   );
   const isAllowed = Math.max(counted.length + 1, number) <= (attempts ?? Infinity);
-  must(isAllowed, 'a run begins at most `attempts` times', about);
+  must(isAllowed || isByHand, 'a run begins at most `attempts` times', about);
   must(number > (counted.at(-1)?.number ?? 0), 'each attempt has a higher number', about);
   const mayRepeat = attempts !== undefined || !hasReported(run, member, 'failed');
-  must(mayRepeat, 'without `attempts`, a server does not repeat its own failure', about);
+  must(
+    mayRepeat || isByHand,
+    'without `attempts`, a server does not repeat its own failure',
+    about,
+  );
+}
+
+function checkDeaths(history: History, { run }: Attempt, about: string): void {
+  const { attempts, ttl, maxHold = Infinity } = history.script.options;
+  if (attempts !== undefined || history.had(['data loss'], run.due - history.skew - ttl)) return;
+  // The store counts an attempt that has exceeded `maxHold` as failed, even if its process dies later.
+  const killed = run.attempts.filter(
+    ({ start, end }) => end?.how === 'killed' && end.at - start < maxHold - 100,
+  );
+  const deaths = killed.length + run.reports.filter(({ what }) => what === 'lost').length;
+  must(deaths < 3, 'without `attempts`, three deaths end a run', `${about}, after ${deaths}`);
+}
+
+function checkRetryDelay(history: History, { run, number, start }: Attempt, about: string): void {
+  const last = run.attempts.at(-1);
+  if (last?.number !== number - 1 || last.end?.how !== 'threw' || last.signal?.aborted) return;
+  // The failure may be unknown to the store.
+  if (history.had([...outages, 'data loss', 'kill', 'set clock'], last.start - 1_000)) return;
+  if (last.end.at - last.start > (history.script.options.maxHold ?? Infinity) - 100) return;
+  const isLate = start - last.end.at >= retryPause(history, last.number) - 1;
+  must(isLate, 'a retry waits for `retryDelay`, which doubles', about);
 }
 
 /** For a process that has started after the run was due. */
@@ -78,16 +110,12 @@ function checkResumption(history: History, { member, run, number }: Attempt, abo
   if (catchUp && member.startWall - run.wall <= catchUp) return;
   const invariant = 'a process that starts only resumes an interrupted run';
   must(catchUp !== 0, invariant, `${about}, although catchUp is 0`);
-  must(number > 1, invariant, `${about}, which has never begun`);
+  must(number > 1 || run.attempts.length > 0, invariant, `${about}, which has never begun`);
   // A failure or a death may be unknown to the store.
   if (attempts !== undefined || history.had([...outages, 'data loss'], run.due - history.skew))
     return;
   const last = run.attempts.at(-1);
-  const hasFailed = last?.number === number - 1 && hasReported(run, last.member, 'failed');
+  const hasFailed =
+    last?.number === number - 1 && !last.isByHand && hasReported(run, last.member, 'failed');
   must(!hasFailed, invariant, `${about}, whose last attempt has failed`);
-  // The store counts an attempt that has exceeded `maxHold` as failed, even if its process dies later.
-  const deaths = run.attempts.filter(
-    ({ end, member }) => end?.how === 'killed' && !hasReported(run, member, 'failed'),
-  );
-  must(deaths.length < 3, invariant, `${about}, after ${deaths.length} deaths`);
 }

@@ -1,5 +1,7 @@
 /** What has happened in a fleet, as its application and its operator see it. Times are true times unless they say otherwise. */
 import type { DlockEvents } from '../../../src/index.js';
+import { attemptRecord } from '../../../src/schedule/format.js';
+import type { SimulatedServer } from '../server.js';
 import type { World } from '../world.js';
 import type { Member } from './member.js';
 import { type Action, type FleetScript, firstDue, startWall } from './script.js';
@@ -9,10 +11,15 @@ export interface Attempt {
   readonly member: Member;
   readonly run: Run;
   readonly number: number;
+  /** Whether `job.run` has begun it. */
+  readonly isByHand: boolean;
   readonly start: number;
   /** Undefined if the body never reads it. */
   readonly signal: AbortSignal | undefined;
-  /** `aborted`: the body has ended without an error of its own, but its signal had aborted or its lease was lost. */
+  /**
+   * - `threw`: with an error of its own, while its job was not stopped
+   * - `aborted`: it has thrown after a stop; or it has returned, but its signal had aborted or its lease was lost
+   */
   end?: { readonly at: number; readonly how: 'succeeded' | 'threw' | 'aborted' | 'killed' };
   /** Whether the body is running, and has no reason to stop. */
   isAtWork(): boolean;
@@ -54,9 +61,11 @@ export class History {
   readonly faults: Fault[] = [];
   /** The bodies that have begun, and have not ended. */
   readonly running = new Set<Attempt>();
+  readonly #store: SimulatedServer;
   readonly #runs = new Map<string, Run>();
 
-  constructor(script: FleetScript, world: World) {
+  constructor(script: FleetScript, world: World, store: SimulatedServer) {
+    this.#store = store;
     this.script = script;
     this.world = world;
   }
@@ -69,13 +78,23 @@ export class History {
     return [...this.#runs.values()];
   }
 
-  /** @param wall when it is due. */
-  run(job: string, wall: number): Run {
-    const period = new Date(wall).toISOString().replace('.000', '');
+  /** @param wall when it is due. A run by hand has a `period` of its own. */
+  run(job: string, wall: number, period = new Date(wall).toISOString().replace('.000', '')): Run {
     const fresh = { job, period, wall, due: wall - startWall, attempts: [], reports: [] };
     const run = this.#runs.get(job + period) ?? fresh;
     this.#runs.set(job + period, run);
     return run;
+  }
+
+  /** How many attempts the store has counted, including those whose body never began. */
+  counted({ job, period }: Run): number {
+    const isCounted = (attempt: number) => {
+      const record = attemptRecord(job, period, attempt, 'began');
+      return this.#store.log.some(({ name, answer }) => name === record && Object(answer).granted);
+    };
+    let count = 0;
+    while (isCounted(count + 1)) count += 1;
+    return count;
   }
 
   /** All runs of all jobs that were due by then. */
@@ -105,7 +124,9 @@ export class History {
   /** The first moment after the last attempt of a run from which no body of its job runs, and nothing fails, for `ms`. */
   calmAfter(run: Run, ms: number): number {
     const bodies = this.runs
-      .flatMap(({ job, attempts, due }) => (job === run.job && due <= run.due ? attempts : []))
+      .flatMap(({ job, attempts, due }) =>
+        job === run.job ? attempts.filter(({ isByHand }) => isByHand || due <= run.due) : [],
+      )
       .map(({ start, end }) => ({ from: start, to: end?.at ?? Infinity }));
     let calm = Math.max(run.due, run.attempts.at(-1)?.start ?? 0);
     for (const { from, to } of [...bodies, ...this.faults].sort((a, b) => a.from - b.from)) {
@@ -120,6 +141,11 @@ export class History {
     const steps = this.members.reduce((sum, { clockSteps }) => sum + clockSteps, 0);
     return Math.max(0, ...clocks) - Math.min(0, ...clocks) + steps;
   }
+}
+
+/** The pause after the attempt with this number has failed. */
+export function retryPause({ script }: History, attempt: number): number {
+  return (script.options.retryDelay ?? 1_000) * 2 ** (attempt - 1);
 }
 
 export function hasSucceeded({ attempts }: Run): boolean {

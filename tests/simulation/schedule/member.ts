@@ -1,13 +1,13 @@
 /** One process of the fleet, from its start to its end: the application that calls `schedule`, and its bodies. */
 import type { Lease } from '../../../src/index.js';
-import type { Job } from '../../../src/schedule/index.js';
+import type { Job, ScheduledRun } from '../../../src/schedule/index.js';
 import type { CoreCopy } from '../core.js';
 import { must } from '../invariants.js';
 import { SimulatedProcess } from '../process.js';
 import type { SimulatedServer } from '../server.js';
 import { type Fate, Wire } from '../wire.js';
 import { checkBeginning } from './beginnings.js';
-import { type Attempt, type History, named, type Report, type Run } from './history.js';
+import { type Attempt, type History, named, type Report } from './history.js';
 import { type Body, startWall } from './script.js';
 
 /** What the processes of a fleet share. */
@@ -34,8 +34,11 @@ export class Member {
   stopped: { readonly at: number; readonly wait: number } | undefined;
   /** When it was killed, or told to stop. */
   servedUntil = Infinity;
+  exitedAt = Infinity;
   readonly #around: Surroundings;
   readonly #jobs: Job[];
+  /** The period for which a call of `job.run` is pending, or `now`. */
+  #byHand: string | undefined;
 
   constructor(server: number, copy: CoreCopy, around: Surroundings) {
     const { history, store } = around;
@@ -75,11 +78,24 @@ export class Member {
     });
   }
 
+  /** Calls `run` of the first job, unless such a call is pending. */
+  runByHand(which: 'now' | 'latest'): void {
+    this.process.do('calls', () => {
+      const { interval } = this.#around.history.script.timetable;
+      const time = new Date(Math.floor(this.process.wall() / interval) * interval);
+      if (this.#byHand || this.stopped) return;
+      this.#byHand = which === 'now' ? which : time.toISOString().replace('.000', '');
+      const settle = () => (this.#byHand = undefined);
+      this.#jobs[0]?.run(which === 'now' ? undefined : time).then(settle, settle);
+    });
+  }
+
   exit(): void {
     const { running, world } = this.#around.history;
     if (this.process.alive) world.log('exited', this.process.name);
     for (const attempt of running) if (attempt.member === this) this.#end(attempt, 'killed');
     this.servedUntil = Math.min(this.servedUntil, world.now);
+    this.exitedAt = Math.min(this.exitedAt, world.now);
     this.process.kill();
     this.wire.abandon();
   }
@@ -91,14 +107,15 @@ export class Member {
       this.wire,
       name,
       timetable.pattern,
-      (lease, { time, attempt }) => this.#work(history.run(name, time.getTime()), attempt, lease),
+      (lease, run) => this.#work(lease, run),
       { ...options, onError: (error, { period }) => this.#report(name, period, 'error', error) },
     );
   }
 
-  #work(run: Run, number: number, lease: Lease): Promise<void> {
+  #work(lease: Lease, { time, period, attempt: number }: ScheduledRun): Promise<void> {
     const { history, nextBody } = this.#around;
     const { process } = this;
+    const run = history.run(lease.name, time.getTime(), period);
     const { ms, end, onAbort } = nextBody(this);
     const signal = onAbort === 'ignores' ? undefined : lease.signal;
     const hasLease = () => (process.deadlineOf(lease) ?? -Infinity) > process.leaseTime;
@@ -109,6 +126,7 @@ export class Member {
       member: this,
       run,
       number,
+      isByHand: period.includes('.') || period === this.#byHand,
       start: history.world.now,
       signal,
       isAtWork,
@@ -120,15 +138,16 @@ export class Member {
     return new Promise((resolve, reject) => {
       const finish = (throws: boolean, error: unknown) => {
         const isAborted = signal?.aborted || !lease.held;
-        const isOwnError = throws && error !== signal?.reason;
-        this.#end(attempt, isOwnError ? 'threw' : isAborted ? 'aborted' : 'succeeded');
+        const hasFailed = throws && error !== signal?.reason && !this.stopped;
+        this.#end(attempt, hasFailed ? 'threw' : isAborted || throws ? 'aborted' : 'succeeded');
         if (throws) reject(error);
         else resolve();
       };
       if (end !== 'hangs') process.later(ms, () => finish(end === 'throws', new Error('failed')));
       signal?.addEventListener('abort', () => {
         this.#check(() => this.#checkAbort(attempt, signal.reason));
-        process.later(20, () => finish(onAbort === 'throws', signal.reason));
+        const error = onAbort === 'fails' ? new Error('cancelled') : signal.reason;
+        process.later(20, () => finish(onAbort !== 'returns', error));
       });
     });
   }

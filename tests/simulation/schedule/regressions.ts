@@ -32,9 +32,20 @@ const deadly: Body = {
 
 export const fleetRegressions: readonly { title: string; script: FleetScript }[] = [
   {
-    title:
-      'after three deaths, a new process does not give up a run while an older one pauses before it',
+    title: 'three deaths end a run, also on a server that has stood by from the start',
     script: { ...fleet, clocks: [0, 0, 0, 0], bodies: [deadly, deadly, deadly] },
+  },
+  {
+    title: 'a new process does not report a run while an older one pauses before it',
+    script: {
+      ...fleet,
+      timetable: { pattern: '30s', interval: 30_000 },
+      clocks: [0, 0],
+      steps: [
+        { after: 33_000, server: 1, action: { do: 'kill', ms: 2_500 } },
+        { after: 1_000, server: 0, action: { do: 'partition', ms: 2_300 } },
+      ],
+    },
   },
   {
     title: 'a run is not missed if its record arrives just after the next run is due',

@@ -31,8 +31,8 @@ export class FleetRun {
     const random = randomFrom(script.seed);
     this.#script = script;
     this.#world = new World(narrate);
-    this.#history = new History(script, this.#world);
     this.#store = new SimulatedServer('store', this.#world, script.store);
+    this.#history = new History(script, this.#world, this.#store);
     this.#bodies = script.bodies.values();
     const around: Surroundings = {
       history: this.#history,
@@ -103,6 +103,7 @@ export class FleetRun {
     const body = this.#isOver ? undefined : this.#bodies.next().value;
     if (!body) return { ms: this.#script.usualBody, end: 'returns', onAbort: 'throws' };
     const { ms, fault } = body;
+    if (body.end === 'blocks') this.#perform({ do: 'stall', ms }, member);
     if (fault) this.#plan(Math.max(0, ms - fault.early), () => this.#perform(fault.action, member));
     this.#plan(Math.max(ms, this.#script.options.maxHold ?? 0));
     return body;
@@ -144,6 +145,8 @@ export class FleetRun {
       member.process.setWall(ms);
       member.clockSteps += Math.abs(ms);
     }
+    if (action.do === 'run now') member.runByHand('now');
+    if (action.do === 'run latest') member.runByHand('latest');
     if (action.do === 'kill') member.exit();
     if (action.do === 'stop') {
       member.stop(action.wait);

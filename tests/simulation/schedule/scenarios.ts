@@ -8,13 +8,14 @@ const sometimes = <T>(...values: T[]) => some(undefined, undefined, ...values);
 const duration = fc.oneof(between(0, 1_000), between(0, 8_000), between(0, 25_000));
 const wait = some(0, 0, 500, 5_000);
 const seed = fc.noShrink(fc.integer());
-const onAbort = some<Body['onAbort']>('throws', 'returns', 'ignores');
+const onAbort = some<Body['onAbort']>('throws', 'fails', 'returns', 'ignores');
 const everyMinute = { pattern: '* * * * *', interval: 60_000 };
 
 const ofProcesses: fc.Arbitrary<Action> = fc.oneof(
   fc.record({ do: some('kill' as const), ms: fc.oneof(between(0, 500), duration) }),
   fc.record({ do: some('stop' as const), ms: duration, wait }),
   fc.record({ do: some('deploy' as const), ms: some(0, 300, 2_000), wait }),
+  fc.record({ do: some('run now' as const, 'run latest' as const), ms: some(0 as const) }),
 );
 const restart = (ms: fc.Arbitrary<number>) =>
   fc.record({ do: some('restart' as const), ms, memory: some('empty' as const, 'kept' as const) });
@@ -37,7 +38,15 @@ const bodies = (action: fc.Arbitrary<Action>): fc.Arbitrary<Body[]> =>
   fc.array(
     fc.record({
       ms: fc.oneof(between(1, 1_000), duration),
-      end: some<Body['end']>('returns', 'returns', 'returns', 'throws', 'throws', 'hangs'),
+      end: some<Body['end']>(
+        'returns',
+        'returns',
+        'returns',
+        'throws',
+        'throws',
+        'hangs',
+        'blocks',
+      ),
       onAbort,
       fault: fc.option(fc.record({ early: some(400, 2_000, 1, -3, -12), action }), {
         nil: undefined,
@@ -70,6 +79,7 @@ const oneJob = (action: fc.Arbitrary<Action>, clock: fc.Arbitrary<number>) => ({
   options: fc.record({
     ttl: some(3_000),
     attempts: sometimes(1, 2, 3),
+    retryDelay: sometimes(0, 6_000),
     wait: some(undefined, undefined, undefined, undefined, 0, 8_000),
     catchUp: some(undefined, undefined, undefined, undefined, 0, 15_000),
     maxHold: sometimes(2_000, 12_000),
@@ -92,11 +102,18 @@ const oneJob = (action: fc.Arbitrary<Action>, clock: fc.Arbitrary<number>) => ({
 const ofRetries = fc.record({
   ...oneJob(ofProcesses, some(0)),
   timetable: some(everyMinute),
-  options: fc.record({ ttl: some(3_000), attempts: sometimes(2, 4) }),
+  options: fc.record({
+    ttl: some(3_000),
+    attempts: sometimes(2, 4),
+    retryDelay: sometimes(5_000),
+    // The run before the first is not covered.
+    catchUp: sometimes(50_000),
+  }),
   clocks: some([0], [0], [0, 0], [0, 0, 0, 0]),
   bodies: fc.array(
     fc.oneof(
-      some<Body>({ ms: 300, end: 'throws', onAbort: 'throws' }),
+      { weight: 2, arbitrary: some<Body>({ ms: 300, end: 'throws', onAbort: 'throws' }) },
+      { weight: 2, arbitrary: some<Body>({ ms: 3_500, end: 'blocks', onAbort: 'ignores' }) },
       { weight: 3, arbitrary: interrupted(some<Action>({ do: 'kill', ms: 100 })) },
       { weight: 3, arbitrary: interrupted(some<Action>({ do: 'stop', ms: 100, wait: 0 })) },
       interrupted(fc.record({ do: some('kill' as const), ms: between(55_000, 110_000) })),
@@ -130,7 +147,7 @@ const ofTakeovers = fc.record({
   steps: some([]),
 });
 
-/** The line of first attempts takes seconds, and the store may restart meanwhile. */
+/** The line of first attempts takes seconds, and the store may forget everything at any moment. */
 const ofBacklog = fc.record({
   seed,
   jobs: between(32, 44),
@@ -144,27 +161,28 @@ const ofBacklog = fc.record({
     latency: some(100, 150),
     maxAttemptsInFlight: some(4),
   }),
-  clocks: some([0, 0], [0, 0], [0, 300], [0]),
+  clocks: some([0, 0], [0, 0], [0, 300], [0, -500], [0]),
   bodies: some([]),
   usualBody: some(5_000),
   steps: fc.oneof(
     some([]),
     duringBacklog(emptyRestart(0)),
     duringBacklog(emptyRestart(200)),
+    duringBacklog(between(0, 400).chain(emptyRestart)),
     duringBacklog(fc.oneof(ofStore, ofAll)),
   ),
 });
 
 function duringBacklog(action: fc.Arbitrary<Action>): fc.Arbitrary<Step[]> {
-  const after = between(firstDue + 500, firstDue + 2_500);
+  const after = fc.oneof(between(0, firstDue + 2_500), between(firstDue, firstDue + 2_500));
   return fc.tuple(fc.record({ after, server: fc.nat(1), action }));
 }
 
 function interrupted(action: fc.Arbitrary<Action>): fc.Arbitrary<Body> {
-  return action.map((action) => ({
+  return fc.tuple(action, some('throws' as const, 'fails' as const)).map(([action, onAbort]) => ({
     ms: 800,
     end: 'returns',
-    onAbort: 'throws',
+    onAbort,
     fault: { early: 400, action },
   }));
 }

@@ -2,11 +2,11 @@
  * Runs `schedule` in a simulated fleet. `../simulation.test.ts` describes the machinery and its variables.
  *
  * - `scenarios.ts` generates a script: kills, stops, deployments, outages, lost replies, a store that forgets, clocks
- *   that differ, bodies that throw or hang, and many schedules behind a slow store.
+ *   that differ, bodies that throw, hang or block, runs by hand, and many schedules behind a slow store.
  * - `run.ts` plays it, with a `Member` for each process. They write what they see into the `History`.
  * - `beginnings.ts` checks each body that begins, and `verdict.ts` each run at the end.
  *
- * `npm run stress simulation schedule` makes many random runs. They do not call `job.run`.
+ * `npm run stress simulation schedule` makes many random runs.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -10,6 +10,7 @@ export interface FleetScript {
   readonly options: {
     readonly ttl: number;
     readonly attempts?: number | undefined;
+    readonly retryDelay?: number | undefined;
     readonly wait?: number | undefined;
     readonly catchUp?: number | undefined;
     readonly maxHold?: number | undefined;
@@ -32,9 +33,13 @@ export interface FleetScript {
 
 export interface Body {
   readonly ms: number;
-  readonly end: 'returns' | 'throws' | 'hangs';
-  /** What it does when its signal aborts. `ignores`: it never even reads the signal. */
-  readonly onAbort: 'returns' | 'throws' | 'ignores';
+  /** `blocks`: it blocks the event loop for its whole time, and then returns. */
+  readonly end: 'returns' | 'throws' | 'hangs' | 'blocks';
+  /**
+   * What it does when its signal aborts. It `throws` the reason, or `fails` with an error of its own. If it `ignores`
+   * the signal, it never even reads it.
+   */
+  readonly onAbort: 'returns' | 'throws' | 'fails' | 'ignores';
   /** A fault of its server or of the store, `early` before the body ends. */
   readonly fault?: { readonly early: number; readonly action: Action } | undefined;
 }
@@ -52,6 +57,8 @@ export type Action =
   | { readonly do: 'stop'; readonly ms: number; readonly wait: number }
   /** Stops and replaces all servers, each `ms` after the one before. */
   | { readonly do: 'deploy'; readonly ms: number; readonly wait: number }
+  /** Calls `job.run`: without a time, or for the latest due run. */
+  | { readonly do: 'run now' | 'run latest'; readonly ms: 0 }
   /** With 0 `ms`, the store restarts between two answers, and no request fails. */
   | { readonly do: 'restart'; readonly ms: number; readonly memory: Memory }
   /** The store answers nothing. */

@@ -3,7 +3,7 @@ import { doneToken, periodLock } from '../../../src/base/names.js';
 import { must } from '../invariants.js';
 import type { SimulatedServer } from '../server.js';
 import {
-  type Fault,
+  type Attempt,
   type History,
   hasReported,
   hasSucceeded,
@@ -11,6 +11,7 @@ import {
   outages,
   type Report,
   type Run,
+  retryPause,
 } from './history.js';
 import type { Member } from './member.js';
 import { firstDue } from './script.js';
@@ -38,6 +39,9 @@ function checkReported(history: History, run: Run): void {
   const last = run.attempts.at(-1);
   // Without `maxHold`, a body may take as long as it likes.
   if (last && !last.end && options.maxHold === undefined) return;
+  // The caller of `job.run` gets its error.
+  if (last?.isByHand && last.end?.how !== 'killed') return;
+  if (last && diedBeforeItsReport(history, last)) return;
   const isInStore =
     last && options.catchUp !== 0 && !history.had(['data loss'], last.start - options.ttl);
   // A process that starts looks at the latest due run, and at the one before.
@@ -52,12 +56,29 @@ function checkReported(history: History, run: Run): void {
   must(isTold || !witness, 'a run is completed or reported', details);
 }
 
+/** A process records a failure, releases its two locks, and then reports it. No later process repeats that report. */
+function diedBeforeItsReport(history: History, { member, start, end }: Attempt): boolean {
+  const { options, store } = history.script;
+  const failedAt = Math.min(
+    end?.how === 'threw' ? end.at : Infinity,
+    start + (options.maxHold ?? Infinity),
+  );
+  const { exitedAt } = member;
+  const isQuick = exitedAt <= failedAt + 6 * store.latency;
+  return (
+    exitedAt < Infinity &&
+    exitedAt >= failedAt &&
+    (isQuick || history.had(outages, failedAt, exitedAt, member))
+  );
+}
+
 /** If the fleet was calm for long enough before the next run, a server that may begin the run has done so. */
 function checkTakeover(history: History, run: Run): void {
   const { options, timetable } = history.script;
   if (options.wait !== undefined) return;
   // The leases of a dead process and a reservation expire, a retry backs off, and the next server pauses.
-  const needed = 4 * options.ttl + 4_000 + history.skew;
+  const pause = retryPause(history, run.attempts.at(-1)?.number ?? 0);
+  const needed = 4 * options.ttl + pause + 3_500 + history.skew;
   const from = history.calmAfter(run, needed);
   const to = from + needed;
   if (to > run.due + timetable.interval) return;
@@ -74,7 +95,7 @@ function mayBegin(history: History, run: Run, member: Member, at: number): boole
   const last = run.attempts.at(-1);
   const isNew = member.startWall >= run.wall;
   if (attempts === undefined && hasReported(run, member, 'failed')) return false;
-  if (attempts === undefined && !isNew) return true;
+  if (attempts === undefined && !isNew) return !mayHaveThreeDeaths(history, run, at);
   if (isNew && (!last || catchUp === 0)) return false;
   // A request that fails may use up an attempt, and so may a process that ends just before its body begins.
   const since = run.due - history.skew;
@@ -87,16 +108,23 @@ function mayBegin(history: History, run: Run, member: Member, at: number): boole
   // `maxHold` counts from a moment before the body begins.
   const wasInterrupted =
     last?.end && last.end.how !== 'threw' && last.end.at - last.start < maxHold - 100;
-  const isDeath = ({ kind, member }: Fault) =>
-    kind === 'kill' ||
-    run.attempts.some((each) => each.member === member && each.end?.how === 'killed');
-  return Boolean(wasInterrupted) && ends.filter(isDeath).length < 3;
+  return Boolean(wasInterrupted) && !mayHaveThreeDeaths(history, run, at);
+}
+
+/** The store may know of attempts whose body never began, and may not know how others have ended. */
+function mayHaveThreeDeaths(history: History, run: Run, at: number): boolean {
+  const since = run.due - history.skew;
+  const counted = history.counted(run);
+  if (history.had([...outages, 'data loss', 'set clock'], since, at)) return counted >= 3;
+  const ended = run.attempts.filter(({ end }) => end && end.how !== 'killed');
+  const lost = run.reports.filter(({ what }) => what === 'lost');
+  return counted - ended.length + lost.length >= 3;
 }
 
 function checkGivenUp(history: History, run: Run): void {
   const last = run.attempts.at(-1);
   if (!last?.member.isServing || last.number !== history.script.options.attempts) return;
-  if (last.end?.how !== 'threw') return;
+  if (last.end?.how !== 'threw' || last.isByHand) return;
   must(
     hasReported(run, last.member, 'given-up'),
     'a run without attempts left is given up',
@@ -114,14 +142,9 @@ function checkMiss(history: History, store: SimulatedServer, run: Run, report: R
     ({ name, token, answer }) =>
       name === mark && token === doneToken && typeof answer === 'object' && answer.granted,
   )?.at;
-  // After three deaths, a new process gives up. It cannot see an older one that is cut off from the store.
-  const wasCutOff =
-    report.what === 'given-up' &&
-    options.attempts === undefined &&
-    history.had(outages, report.at - 2 * options.ttl, report.at, success.member);
   const isExcused =
-    wasCutOff ||
-    history.had(['data loss'], success.start - options.ttl, report.at) ||
+    success.isByHand ||
+    history.had(['data loss'], run.due - history.skew - options.ttl, report.at) ||
     history.had(outages, report.at - 2 * timeout, report.at, report.member) ||
     (recordedAt ?? Infinity) > success.end.at + options.ttl ||
     (success.start > report.at - timeout && history.skew > 1_000);
