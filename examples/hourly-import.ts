@@ -13,10 +13,11 @@ async function main(pattern = '0 * * * *'): Promise<void> {
 
   // A deployment lets a running import finish. If that takes over 25 seconds, it is aborted, and another server, or this
   // one after its restart, does the run again. Keep the wait below the time that your platform allows before SIGKILL.
-  process.once('SIGTERM', async () => {
+  const shutDown = async () => {
     await job.stop({ wait: '25s' });
     await store.close();
-  });
+  };
+  process.once('SIGTERM', shutDown).once('SIGINT', shutDown);
 }
 
 /** A placeholder for the real import, which must stop when `signal` aborts. */
