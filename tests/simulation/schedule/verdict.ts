@@ -142,7 +142,13 @@ function checkMiss(history: History, store: SimulatedServer, run: Run, report: R
     ({ name, token, answer }) =>
       name === mark && token === doneToken && typeof answer === 'object' && answer.granted,
   )?.at;
+  // A process that catches a run up counts its `wait` from its own start.
+  const isCaughtUp =
+    Boolean(options.catchUp) &&
+    options.wait !== undefined &&
+    success.member.start > report.at - timeout;
   const isExcused =
+    isCaughtUp ||
     success.isByHand ||
     history.had(['data loss'], run.due - history.skew - options.ttl, report.at) ||
     history.had(outages, report.at - 2 * timeout, report.at, report.member) ||
