@@ -150,7 +150,11 @@ function checkMiss(history: History, store: SimulatedServer, run: Run, report: R
   const isExcused =
     isCaughtUp ||
     success.isByHand ||
-    history.had(['data loss'], run.due - history.skew - options.ttl, report.at) ||
+    history.had(
+      ['data loss'],
+      run.due - history.skew - options.ttl,
+      Math.max(report.at, success.start),
+    ) ||
     history.had(outages, report.at - 2 * timeout, report.at, report.member) ||
     (recordedAt ?? Infinity) > success.end.at + options.ttl ||
     (success.start > report.at - timeout && history.skew > 1_000);
