@@ -59,7 +59,9 @@ function mayBeUnrecorded(history: History, { member, run, start, end }: Attempt)
   const at = end?.at ?? start;
   if (history.had(['kill', 'stall', 'partition', 'lose replies'], at, Infinity, member))
     return true;
-  return member.stopped !== undefined && history.had(outages, at - store.timeout, Infinity, member);
+  // A server stops recording when it is stopped, or its clock says that the next run is overdue.
+  const mayStop = member.stopped !== undefined || member.clockSteps > 0;
+  return mayStop && history.had(outages, at - store.timeout, Infinity, member);
 }
 
 function checkCount(
