@@ -100,7 +100,9 @@ function checkRetryDelay(history: History, { run, number, start }: Attempt, abou
   const last = run.attempts.at(-1);
   if (last?.number !== number - 1 || last.end?.how !== 'threw' || last.signal?.aborted) return;
   // The failure may be unknown to the store.
-  if (history.had([...outages, 'data loss', 'kill', 'set clock'], last.start - 1_000)) return;
+  if (history.had([...outages, 'kill', 'set clock'], last.start - 1_000)) return;
+  // After a loss of data, two attempts can have the same number.
+  if (history.had(['data loss'], run.due - history.skew)) return;
   if (last.end.at - last.start > (history.script.options.maxHold ?? Infinity) - 100) return;
   const isLate = start - last.end.at >= retryPause(history, last.number) - 1;
   must(isLate, 'a retry waits for `retryDelay`, which doubles', about);
