@@ -213,6 +213,12 @@ export const scheduleMutants: readonly Mutant[] = [
     replacement: 'return { attempts };',
   },
   {
+    name: 'one look at the locks is enough for a report',
+    file: 'schedule/audit.ts',
+    text: "previous.sawLocks || verdict.do === 'leave'",
+    replacement: 'true',
+  },
+  {
     name: 'a stop does not wait',
     file: 'schedule/shutdown.ts',
     text: 'if (wait > 0) deadline.setIn(wait);',

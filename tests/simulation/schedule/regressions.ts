@@ -48,6 +48,27 @@ export const fleetRegressions: readonly { title: string; script: FleetScript }[]
     },
   },
   {
+    title:
+      'a new process does not report a run whose lock has just expired while another waits for it',
+    script: {
+      ...fleet,
+      seed: 1397214354,
+      timetable: { pattern: '10s', interval: 10_000 },
+      store: { ...fleet.store, ordered: false, knowsLife: false, latency: 2 },
+      clocks: [0, 0],
+      bodies: [
+        { ms: 0, end: 'returns', onAbort: 'throws' },
+        {
+          ms: 0,
+          end: 'hangs',
+          onAbort: 'ignores',
+          fault: { early: 400, action: { do: 'stop', ms: 0, wait: 5_000 } },
+        },
+      ],
+      steps: [{ after: 5_012, server: 0, action: { do: 'stop', ms: 20_694, wait: 5_000 } }],
+    },
+  },
+  {
     title: 'a run is not missed if its record arrives just after the next run is due',
     script: {
       ...fleet,
