@@ -86,7 +86,7 @@ export class History {
     return run;
   }
 
-  /** How many attempts the store has counted, including those whose body never began. */
+  /** How many attempts the store has counted. An attempt can be counted although its body never began. */
   counted({ job, period }: Run): number {
     const isCounted = (attempt: number) => {
       const record = attemptRecord(job, period, attempt, 'began');

@@ -1,4 +1,4 @@
-/** Holds `decide` to the table of the manual, for every combination of its inputs. */
+/** Compares `decide` with the table in the manual, for every combination of its inputs. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
