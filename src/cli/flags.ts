@@ -8,7 +8,7 @@ export type Verbosity = 'quiet' | 'normal' | 'verbose';
 export interface StoreSettings {
   /** The URL of the store; undefined for the directory of the user. */
   readonly store: string | undefined;
-  /** The prefix of the store's keys; undefined for the library's default. */
+  /** The value of `--prefix`. The URL may name the prefix instead. */
   readonly prefix: string | undefined;
   /** From DLOCK_OWNER; empty: none is recorded. Undefined for the library's default. */
   readonly owner?: string | undefined;

@@ -74,7 +74,7 @@ async function runWithStore(
   reporter.ownersOf = async (name) => {
     // A deployment may have removed the file since dlock started.
     const inspection = await import('./inspect/inspector.js').catch(() => undefined);
-    return store && inspection?.ownersOf(store, settings.prefix, name);
+    return store && inspection?.ownersOf(store, named.prefix, name);
   };
   const retry = new StoreRetry(settings.wait, interruption, (error) => reporter.storeAway(error));
   const attempt = async (signal: AbortSignal) => {

@@ -1,20 +1,26 @@
 /** Opens the store that the user named, or the default one. */
+import { shown } from '../base/shown.js';
 import { within } from '../base/time-limit.js';
 import type { StoreTarget } from '../open/backend.js';
 import { directoryTarget } from '../open/backends/file.js';
 import { memoryTarget } from '../open/backends/memory.js';
 import { MissingClient, UnusableStore } from '../open/client.js';
 import { UsageError } from '../open/errors.js';
-import { loadStore } from '../open/load.js';
+import { loadStore, prefixOf } from '../open/load.js';
 import type { ManagedStore } from '../open/managed-store.js';
 import type { OpenStoreOptions } from '../open/options.js';
 import { targetsOf } from '../open/store-url.js';
+import { defaults } from '../stores/shared/options.js';
 import type { StoreSettings } from './flags.js';
 import { userDirectory } from './home.js';
 
 export interface NamedStore {
   /** Says where the locks are, without any password. */
   readonly description: string;
+  /** The same in fewer words, with the prefix if the store has one. */
+  readonly place: string;
+  /** The prefix that the user has named, in the URL or by `--prefix`. */
+  readonly prefix: string | undefined;
   /** The passwords, to remove from messages. */
   readonly secrets: readonly string[];
   /** @throws UnusableStore; and UsageError, TypeError or RangeError if the store does not accept its options. */
@@ -22,32 +28,34 @@ export interface NamedStore {
 }
 
 /** @throws UsageError, whose message contains no password, or UnusableStore if there is no directory for locks. */
-export function storeNamedBy({ store, prefix, owner }: StoreSettings): NamedStore {
-  if (store === undefined) {
-    const directory = userDirectory();
-    // Shown by `-v`, in case the user has forgotten to name a store that several machines share.
-    const description = `no store is named; the lock is only for this machine, in ${directory}`;
-    return {
-      description,
-      secrets: [],
-      open: (options) => connect([directoryTarget(directory)], { prefix, owner, ...options }),
-    };
-  }
-  const targets = targetsOf(store);
-  if (targets.includes(memoryTarget)) {
+export function storeNamedBy({ store, prefix: option, owner }: StoreSettings): NamedStore {
+  const directory = store === undefined ? userDirectory() : '';
+  const targets = store === undefined ? [directoryTarget(directory)] : targetsOf(store);
+  if (targets.some(({ name }) => name === memoryTarget.name)) {
     throw new UsageError('memory: would not exclude other runs; name a server or a directory');
   }
+  const prefix = prefixOf(targets, option);
+  const under = targets.some(({ hasPrefix }) => hasPrefix)
+    ? `, under the prefix ${shown(prefix ?? defaults.prefix)}`
+    : '';
+  return {
+    // Shown by `-v`, in case the user has forgotten to name a store that several machines share.
+    description:
+      store === undefined
+        ? `no store is named; the lock is only for this machine, in ${directory}`
+        : `the store is ${listOf(targets)}${prefix === undefined ? '' : under}`,
+    place: `${targets.map(({ name }) => name).join(', ')}${under}`,
+    prefix,
+    secrets: targets.flatMap((target) => target.secrets ?? []),
+    open: (options) => connect(targets, { prefix, owner, ...options }),
+  };
+}
+
+function listOf(targets: readonly StoreTarget[]): string {
   const names = targets.map(({ name, skipped }) =>
     skipped.length > 0 ? `${name} (ignored parameters: ${skipped.join(', ')})` : name,
   );
-  const majority = targets.length > 1 ? 'a majority of ' : '';
-  const description = `the store is ${majority}${names.join(', ')}`;
-  const secrets = targets.flatMap((target) => target.secrets ?? []);
-  return {
-    description,
-    secrets,
-    open: (options) => connect(targets, { prefix, owner, ...options }),
-  };
+  return `${targets.length > 1 ? 'a majority of ' : ''}${names.join(', ')}`;
 }
 
 /** Members of a quorum connect later, so one that is down does no harm. */

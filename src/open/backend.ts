@@ -24,8 +24,12 @@ export interface Backend {
 
 /** A server, or a directory, that the user named. */
 export interface StoreTarget {
-  /** Its URL for messages: with the port, and without credentials. */
+  /** Its URL for messages: with the port, and without credentials or a prefix. */
   readonly name: string;
+  /** The prefix that its URL names. */
+  readonly prefix?: string | undefined;
+  /** Whether this kind of store keeps its locks under a prefix. */
+  readonly hasPrefix?: boolean | undefined;
   /** The parameters of the URL that are ignored, since they do not matter to a lock. */
   readonly skipped: readonly string[];
   /** The texts to remove from the errors of its client. */

@@ -1,4 +1,5 @@
 /** Creates the store for a target, or a quorum for several. Imports only the modules that these need. */
+import { shown } from '../base/shown.js';
 import { permanent, type StoreTarget } from './backend.js';
 import { UsageError } from './errors.js';
 import { ManagedStore } from './managed-store.js';
@@ -12,13 +13,33 @@ export async function loadStore(
 ): Promise<ManagedStore> {
   // The check reads the file system, for which a process with a single store may have no permission.
   if (targets.length > 1) checkDistinct(targets);
-  const members = await Promise.all(targets.map((target) => loadOne(target, options)));
+  const prefix = prefixOf(targets, options.prefix);
+  const members = await Promise.all(targets.map((each) => loadOne(each, { ...options, prefix })));
   const [only] = members;
   if (only && members.length === 1) return only;
   const { QuorumStore } = await import('../stores/quorum/index.js');
   const store = new QuorumStore(members, { ttl: options.ttl, timeout: options.timeout });
   const close = () => Promise.all(members.map((member) => member.close()));
   return new ManagedStore(permanent({ store, server: { kind: 'quorum', members } }, close));
+}
+
+/**
+ * The prefix that the option or any of the URLs names. It counts for all members of a quorum, as the option does.
+ *
+ * @throws UsageError if they name different ones.
+ */
+export function prefixOf(
+  targets: readonly StoreTarget[],
+  option: string | undefined,
+): string | undefined {
+  const [inUrl, other] = new Set(targets.flatMap(({ prefix }) => prefix ?? []));
+  const refusal = (where: string) =>
+    new UsageError(`the store has two prefixes: ${where}; remove one of them`);
+  if (other !== undefined)
+    throw refusal(`${shown(inUrl)} in one URL, and ${shown(other)} in another`);
+  if (inUrl !== undefined && option !== undefined && inUrl !== option)
+    throw refusal(`${shown(inUrl)} in its URL, and ${shown(option)} as an option`);
+  return inUrl ?? option;
 }
 
 async function loadOne({ load, secrets }: StoreTarget, options: OpenStoreOptions) {

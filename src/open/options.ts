@@ -3,7 +3,10 @@ import type { WithDurations } from '../base/duration.js';
 import { type KeyedStoreOptions, readOptions } from '../stores/shared/options.js';
 import { UsageError } from './errors.js';
 
-/** Options of `openStore`. Only Redis, Memcached, PostgreSQL and etcd take a `prefix`. */
+/**
+ * Options of `openStore`. Only Redis, Memcached, PostgreSQL and etcd take a `prefix`. The URL can name it instead, as in
+ * `redis://host?prefix=shop:`.
+ */
 export interface OpenStoreOptions extends WithDurations<KeyedStoreOptions> {
   /** Whether to create a missing table in PostgreSQL and MySQL, and the index in MongoDB. Default: true. */
   createTable?: boolean | undefined;

@@ -14,7 +14,7 @@ import { redis } from './backends/redis.js';
 import { UsageError } from './errors.js';
 import { hostsAndPorts, identityOfFile, identityOfHost } from './hosts.js';
 import { redacted, secretsOf } from './redact.js';
-import { readUrl, type Scheme, type StoreUrl } from './url.js';
+import { decoded, readUrl, type Scheme, type StoreUrl } from './url.js';
 
 const backends = [redis, postgres, mysql, mongodb, dynamodb, etcd, memcached];
 const schemes = backends.flatMap((backend) =>
@@ -31,8 +31,11 @@ export function targetsOf(list: string): StoreTarget[] {
 
 function targetOf(text: string): StoreTarget {
   const [, name = ''] = /^([a-z+]+):/i.exec(text) ?? [];
-  if (/^file$/i.test(name)) return directoryTarget(readDirectory(text));
-  if (/^memory:(\/\/)?$/i.test(text)) return memoryTarget;
+  // A directory and `memory:` take no other parameter.
+  const [, place = text, encoded] = /^([^?]*)\?prefix=([^&#]*)$/.exec(text) ?? [];
+  const local = (target: StoreTarget) => ({ ...target, prefix: encoded && decoded(encoded) });
+  if (/^file$/i.test(name)) return local(directoryTarget(readDirectory(place)));
+  if (/^memory:(\/\/)?$/i.test(place)) return local(memoryTarget);
   const known = schemes.find(({ scheme }) => scheme.names.includes(name.toLowerCase()));
   if (!known) throw unknownScheme(text);
   const { backend, scheme } = known;
@@ -40,6 +43,8 @@ function targetOf(text: string): StoreTarget {
   const shownUrl = redacted(nameOf(url, scheme));
   return {
     name: shownUrl,
+    prefix: url.prefix,
+    hasPrefix: scheme.hasPrefix,
     secrets: secretsIn(url, scheme, shownUrl),
     skipped: url.skipped,
     identities: () => identitiesOf(url, scheme),
@@ -94,5 +99,5 @@ function unknownScheme(text: string): UsageError {
 
 /** Splits only at commas before a scheme, since passwords and lists of hosts can contain commas too. */
 function urlsOf(list: string): string[] {
-  return list.split(/,\s*(?=[a-z][a-z+]*:\/\/|file:\/|memory:(?:,|$))/i);
+  return list.split(/,\s*(?=[a-z][a-z+]*:\/\/|file:\/|memory:(?:[,?]|$))/i);
 }

@@ -30,6 +30,8 @@ export interface Scheme {
   readonly honoured?: string;
   /** The parameters that dlock uses, but that messages must not show, separated by spaces. */
   readonly hidden?: string;
+  /** Whether the store has a prefix. Every URL may name one, but the other stores refuse it when they are loaded. */
+  readonly hasPrefix?: boolean;
   /** Whether a single word before the `@` may be the password, as in `redis://password@host`. */
   readonly hasBarePassword?: boolean;
   /** The parameters that dlock ignores, since they do not matter to a lock. */
@@ -56,11 +58,13 @@ export interface StoreUrl {
   readonly path: string;
   /** The parts of the path between its slashes. */
   readonly segments: readonly string[];
-  /** The parameters that dlock uses. */
+  /** The parameter `prefix`, which may be empty. */
+  readonly prefix: string | undefined;
+  /** The other parameters that dlock uses. */
   readonly parameters: Readonly<Record<string, string | undefined>>;
   /** The names of the parameters that dlock ignores. */
   readonly skipped: readonly string[];
-  /** The other parameters, for the client. Messages do not show them, since some are secret. */
+  /** The remaining parameters, for the client. Messages do not show them, since some are secret. */
   readonly others: readonly [name: string, value: string][];
 }
 
@@ -79,6 +83,12 @@ export function readUrl(url: string, scheme: Scheme): StoreUrl {
   const { user = '', secret = '', path = '', query = '' } = parts;
   // Such an @ usually ends a password that has a ? in it.
   if (query.includes('@') && !(scheme.passesOthers && parts.path !== undefined)) throw unencoded;
+  // The prefix, or another parameter, would silently become a part of the value before it.
+  if (/\?prefix=|(^|&)prefix=[^&]*\?/.test(query)) {
+    throw new UsageError(
+      'the URL of the store has a second ?; write & between parameters, as in ?name=value&prefix=shop:',
+    );
+  }
   const read = readParameters(query, scheme);
   const named = port === undefined ? `/${decoded(path)}` : read.parameters[socket ?? ''];
   const fallback = parts.hosts || named ? '' : (scheme.host ?? '');
@@ -124,16 +134,18 @@ function readHost(text: string, defaultPort: number): Host {
 
 function readParameters(
   query: string,
-  { names, honoured = '', hidden = '', skipped = '', refused = {}, passesOthers }: Scheme,
-): Pick<StoreUrl, 'parameters' | 'skipped' | 'others'> {
-  const known = `${honoured} ${hidden}`.trim().split(/\s+/);
+  scheme: Scheme,
+): Pick<StoreUrl, 'prefix' | 'parameters' | 'skipped' | 'others'> {
+  const { names, honoured = '', hidden = '', skipped = '', refused = {}, passesOthers } = scheme;
+  const known = `${scheme.hasPrefix ? 'prefix' : ''} ${honoured} ${hidden}`.trim().split(/\s+/);
   const parameters: Record<string, string> = {};
   const ignored: string[] = [];
   const others: [string, string][] = [];
   const folded = (name: string) => (passesOthers ? name.toLowerCase() : name);
   for (const pair of query.split('&').filter(Boolean)) {
     const [, name, value] = /^([\w-]{1,40})=(.*)$/.exec(pair) ?? [];
-    if (name === undefined || value === undefined || !(value || passesOthers)) {
+    const mayBeEmpty = passesOthers || name === 'prefix';
+    if (name === undefined || value === undefined || !(value || mayBeEmpty)) {
       throw new UsageError(
         'the parameters in the URL of a store are not of the form name=value; in a password, ? is written %3F',
       );
@@ -143,17 +155,18 @@ function readParameters(
       throw new UsageError(`dlock cannot honour ${name} in ${names[0]}:// URLs: ${remedy}`);
     }
     const isName = (each: string) => folded(each) === folded(name);
-    const knownName = known.find(isName);
+    const knownName = ['prefix', ...known].find(isName);
     if (knownName) parameters[knownName] = decoded(value);
     else if (skipped.split(/\s+/).some(isName)) ignored.push(name);
     else if (passesOthers) others.push([name, decoded(value)]);
     else {
       throw new UsageError(
-        `dlock does not know the parameter ${name} of ${names[0]}:// URLs; it knows ${known.join(' ') || 'none'}`,
+        `dlock does not know the parameter ${name} of ${names[0]}:// URLs; it knows ${known.join(' ')}`,
       );
     }
   }
-  return { parameters, skipped: ignored, others };
+  const { prefix, ...rest } = parameters;
+  return { prefix, parameters: rest, skipped: ignored, others };
 }
 
 /**

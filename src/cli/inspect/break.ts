@@ -69,6 +69,7 @@ export async function breakLock(tools: Tools, request: Request): Promise<number>
     () => isForced && conclude(tools, name, taken, isForced),
   );
   const hasTaken = taken.length > 0 || periods.hasTaken;
+  if (lock.holders.length === 0 && !hasTaken && !periods.isBlocked) survey.noteNothingFound();
   if (isForced && hasTaken) {
     messages.write(
       'error',

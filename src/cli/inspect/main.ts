@@ -33,8 +33,8 @@ export async function inspect(inspection: Inspection): Promise<number> {
     messages.write(inspection.store === undefined ? 'info' : 'detail', named.description);
     muteClients();
     store = await named.open({ createTable: false });
-    const inspector = await inspectorOf(store, inspection.prefix);
-    const survey = new Survey(inspector, printable);
+    const inspector = await inspectorOf(store, named.prefix);
+    const survey = new Survey(inspector, named.place, printable);
     let exitCode: number = exitCodes.success;
     if (inspection.action === 'status')
       await print(await status(survey, store, inspection), stdout);

@@ -10,6 +10,7 @@ import {
   aboutForeignKey,
   aboutTransaction,
   isBroken,
+  isInUse,
   periodStateOf,
   type Survey,
 } from './survey.js';
@@ -24,6 +25,7 @@ export async function status(
     name === undefined
       ? { locks: await survey.locks(), periods: [], job: null }
       : await readOne(survey, store, name, period);
+  if (locks.length === 0) survey.noteNothingFound();
   if (isJson) {
     const { isComplete: complete, notes } = survey;
     return jsonOf({ locks: locks.map(lockOf), periods, job, complete, notes });
@@ -46,10 +48,13 @@ async function readOne(
   const lock = await survey.lock(name);
   if (lock.isForeign) survey.note(aboutForeignKey(name));
   const found = await survey.periods(name, period);
-  for (const each of await survey.transactions(name, period)) survey.note(aboutTransaction(each));
+  const transactions = await survey.transactions(name, period);
+  for (const each of transactions) survey.note(aboutTransaction(each));
   const periods = found.periods.map(periodOf);
   const running = periods.findLast(({ state }) => state === 'running');
   const job = await readJob(survey, store, name, period ?? running?.period ?? found.latestBegun);
+  const isKnown = job || lock.isForeign || transactions.length > 0;
+  if (!isKnown && ![lock, ...found.periods].some(isInUse)) survey.noteNothingFound();
   return { locks: [lock], periods, job };
 }
 

@@ -21,6 +21,7 @@ const secondLookAfter = 500;
 
 export const isBroken = ({ token }: Holder) => token.startsWith(brokenToken);
 export const isDone = ({ token }: Holder) => token === doneToken;
+export const isInUse = ({ holders, waiting }: LockStatus) => holders.length > 0 || Boolean(waiting);
 
 export function periodStateOf({ holders }: LockStatus): 'not done' | 'done' | 'broken' | 'running' {
   if (holders.length === 0) return 'not done';
@@ -48,14 +49,19 @@ export interface Periods {
 
 export class Survey {
   readonly #inspector: Inspector;
+  readonly #place: string;
   readonly #notes = new Set<string>();
   /** Why a list may lack entries. */
   readonly #gaps = new Set<string>();
   readonly #printable: (text: string) => string;
 
-  /** @param printable removes passwords and tokens from a text. */
-  constructor(inspector: Inspector, printable: (text: string) => string) {
+  /**
+   * @param place names the store and its prefix.
+   * @param printable removes passwords and tokens from a text.
+   */
+  constructor(inspector: Inspector, place: string, printable: (text: string) => string) {
     this.#inspector = inspector;
+    this.#place = place;
     this.#printable = printable;
   }
 
@@ -73,16 +79,21 @@ export class Survey {
     this.#notes.add(text);
   }
 
+  /** With a wrong store or prefix, every lock looks free. */
+  noteNothingFound(): void {
+    this.note(`found nothing in ${this.#place}`);
+  }
+
   lock(name: string): Promise<LockStatus> {
     return within(answerTime, 'no answer', this.#inspector.read(name));
   }
 
   /** The locks that are held or awaited. */
   async locks(): Promise<LockStatus[]> {
-    const isWanted = ({ holders, waiting, isForeign }: LockStatus) => {
-      if (isForeign) this.note('the list leaves out keys that are not locks');
+    const isWanted = (status: LockStatus) => {
+      if (status.isForeign) this.note('the list leaves out keys that are not locks');
       // A store that has only hashes cannot leave out the periods itself.
-      return (holders.length > 0 || Boolean(waiting)) && !holders.some(isDone);
+      return isInUse(status) && !status.holders.some(isDone);
     };
     const locks = await this.#list('', isWanted, (error) => {
       throw error;

@@ -34,7 +34,7 @@ Options:
                      URL,URL,URL  a quorum: the majority of several stores
                    default: DLOCK_STORE, or else a directory of the user
   --prefix TEXT    the prefix of the keys in Redis, Memcached, PostgreSQL and
-                   etcd; default: dlock:
+                   etcd; default: ?prefix=TEXT in the URL, or else dlock:
   --ttl TIME       how long the lock stays taken if dlock itself dies;
                    default: 30s
   --wait TIME      wait for at most TIME, or "forever", if the lock is held, or

@@ -12,6 +12,7 @@ const plain: Scheme = {
   form: 'etcd://[user:password@]host[:port][,host[:port]...]',
   port: 2_379,
   isList: true,
+  hasPrefix: true,
 };
 
 const files = ['cacert', 'cert', 'key'] as const;

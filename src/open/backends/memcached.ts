@@ -9,6 +9,7 @@ const scheme: Scheme = {
   names: ['memcache', 'memcached'],
   form: 'memcache://host[:port]',
   port: 11_211,
+  hasPrefix: true,
   ifSeveralHosts:
     'for a quorum of servers, give each a URL of its own, as in memcache://one,memcache://two,memcache://three',
 };

@@ -28,6 +28,7 @@ const scheme: Scheme = {
   },
   path: /^[^/]*$/,
   socket: 'host',
+  hasPrefix: true,
   ifSeveralHosts: 'name the primary, or an address that follows it',
   honoured: `table schema host port sslmode sslrootcert sslcert sslkey ssl sslaccept sslnegotiation
     ssl_min_protocol_version channel_binding connect_timeout application_name options`,

@@ -20,6 +20,7 @@ import {
 } from './redis-settings.js';
 
 const common = {
+  hasPrefix: true,
   hasBarePassword: true,
   honoured: 'protocol',
   skipped: 'family socket_timeout timeout',

@@ -129,9 +129,9 @@ describe('--break', { concurrency: 3 }, () => {
       const hasExpired = async () => (await today()).periods[0].state === 'not done';
       await eventually('the lease on the period expires', hasExpired, 60_000);
       await assertInTheWay();
-      assert.match((await today()).notes.join(), /an open transaction/);
+      assert.match((await today()).notes.join('\n'), /^an open transaction.*$/);
       await query('ROLLBACK', []);
-      assert.deepEqual((await today()).notes, []);
+      assert.match((await today()).notes.join(), /^found nothing/);
     });
   }
 });

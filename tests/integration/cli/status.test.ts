@@ -46,7 +46,8 @@ describe('--status', { concurrency: 3 }, () => {
       [0, ['-job', 'none', '-', '-', '0']],
     );
     const broken = await dlock(['--break', 'job']);
-    assert.deepEqual([broken.exitCode, broken.stderr], [0, 'dlock: "job" is not held\n']);
+    assert.equal(broken.exitCode, 0);
+    assert.match(`${broken.stderr}`, /^dlock: "job" is not held\n/);
     await using server = await startRedis();
     await server.kill();
     const url = server.url.replace('//', '//:s3cret-word@');

@@ -28,6 +28,31 @@ test('options are checked, and reach every kind of store', async () => {
   }
 });
 
+test('a prefix in the URL must agree with the option, and with the other members of a quorum', async () => {
+  for (const url of ['redis://host?prefix=shop:', 'memory:?prefix=shop%3A']) {
+    await (await openStore(url, { prefix: 'shop:' })).close();
+    const both = /"shop:" in its URL, and "app:" as an option/;
+    await assert.rejects(openStore(url, { prefix: 'app:' }), both);
+  }
+  await assert.rejects(openStore('redis://host?prefix=', { prefix: 'dlock:' }), /two prefixes/);
+  const quorum = 'redis://one?prefix=shop:,redis://two,redis://three?prefix=app:';
+  await assert.rejects(openStore(quorum), /"shop:" in one URL, and "app:" in another/);
+});
+
+test('a store without a prefix refuses one in its URL, and says what to use instead', async () => {
+  const urls = `file:///locks mysql://host/app mongodb://host/app dynamodb://region/table
+    file:///locks,redis://host`;
+  for (const url of urls.split(/\s+/)) {
+    await assert.rejects(openStore(`${url}?prefix=shop:`), /takes no prefix; .* use another/, url);
+  }
+});
+
+test('a prefix after a second question mark is refused, not ignored', async () => {
+  for (const query of ['pgbouncer=true?prefix=shop:', 'prefix=shop:?sslmode=require']) {
+    await assert.rejects(openStore(`postgres://host/app?${query}`), /write & between parameters/);
+  }
+});
+
 test('each memory: is a new store, and a closed store fails', async () => {
   const [one, other] = [await openStore('memory:'), await openStore(new URL('memory:'))];
   const leases = [await tryAcquire(one, 'job'), await tryAcquire(other, 'job')];
