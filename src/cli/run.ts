@@ -6,6 +6,7 @@ import type { ManagedStore } from '../open/managed-store.js';
 import type { Settings } from './arguments.js';
 import { type ExitStatus, exitCodes } from './exit-status.js';
 import { CommandFailed, reportFailure } from './failure.js';
+import { addToHistory } from './history.js';
 import { type Outcome, runUnderLocks } from './locks.js';
 import { durationOf } from './output/duration.js';
 import type { Messages } from './output/messages.js';
@@ -112,6 +113,11 @@ async function runWithStore(
   }
   // After a command, the outcome is still pending if the store does not answer.
   const result = await (status === undefined ? outcome : Promise.race([outcome, status]));
+  // After the release, so that it cannot delay the record of the period, or the next holder.
+  if (store && lease && isReleased && settings.period !== undefined) {
+    if (result === exitCodes.success) await addToHistory(store, settings.name, 'success', reporter);
+    else if (!signals.isStopped) await addToHistory(store, settings.name, 'failure', reporter);
+  }
   if (isSettled) await sayGoodbye(store);
   return result;
 }

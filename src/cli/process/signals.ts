@@ -44,6 +44,7 @@ export class Interrupted extends Error {
 /** Emits each signal that dlock receives. A signal without a listener aborts `interruption`. */
 export class Signals extends EventEmitter<{ signal: [NodeJS.Signals] }> {
   readonly #interruption = new AbortController();
+  #isStopped = false;
 
   constructor() {
     super();
@@ -56,7 +57,13 @@ export class Signals extends EventEmitter<{ signal: [NodeJS.Signals] }> {
     return this.#interruption.signal;
   }
 
+  /** Whether dlock was told to end, as in a shutdown or by Ctrl-C. */
+  get isStopped(): boolean {
+    return this.#isStopped || this.interruption.aborted;
+  }
+
   #receive(signal: NodeJS.Signals): void {
+    this.#isStopped ||= signal === 'SIGTERM' || signal === 'SIGINT';
     if (!this.emit('signal', signal)) this.#interruption.abort(new Interrupted(signal));
   }
 }

@@ -200,6 +200,20 @@ describe('on call', { concurrency: 3 }, () => {
         if (named.length === 0) assert.deepEqual(periods, []);
       });
 
+      test('dlock --once records its last failure, and renews an old success', async () => {
+        const old = historyLife(store) - 7 * day;
+        await answered(store.acquire(lastRecord('backup', 'success'), doneToken, old));
+        const ages = [];
+        for (const command of ['false', 'true']) {
+          await dlock(['--once', 'monday', 'backup', '--', command], how());
+          const { job } = await statusOf(['backup', '--once', 'monday'], how());
+          ages.push(
+            [job.lastSuccessAgo, job.lastFailureAgo].map((ms) => ms && Math.round(ms / day)),
+          );
+        }
+        assert.deepEqual(ages.flat(), [7, 0, 0, 0]);
+      });
+
       test('--break --once spares the run of another period', async () => {
         await once(store, 'hourly', '05', () => {});
         await using run = await hungRun(store, 'hourly', '06');

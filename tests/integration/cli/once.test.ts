@@ -1,8 +1,9 @@
-/** `--once` in many processes at the same time, on several stores. */
+/** `--once` in many processes at the same time, and the last success and failure that it records. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { dlock, fileStore, fresh, lines } from '../../support/command.js';
-import { sharedMemcached, sharedRedis } from '../../support/servers.js';
+import { createClient } from 'redis';
+import { dlock, fileStore, fresh, lines, running, statusOf } from '../../support/command.js';
+import { sharedMemcached, sharedRedis, startRedis } from '../../support/servers.js';
 
 describe('--once', { concurrency: 3 }, () => {
   const stores: Record<string, () => Promise<string>> = {
@@ -47,4 +48,49 @@ describe('--once', { concurrency: 3 }, () => {
       assert.equal(codes.filter((code) => code === undefined).length, 1);
     });
   }
+});
+
+describe('the last success and the last failure', { concurrency: 2 }, () => {
+  const period = ['--once', '2026-11-24'];
+
+  test('only a run with --once that has ended by itself is recorded', async () => {
+    const how = { store: fileStore() };
+    await dlock(['import', '--', 'true'], how);
+    await dlock(['import', '--', 'false'], how);
+    const { started } = await running([...period, 'import'], 'exec sleep 60', how);
+    assert.equal((await dlock([...period, 'import', '--', 'true'], how)).exitCode, 75);
+    started.kill('SIGTERM');
+    assert.equal((await started).signal, 'SIGTERM');
+    assert.equal((await statusOf(['import'], how)).job, null);
+  });
+
+  test('a command that cannot start, or exceeds --max-hold, has failed', async () => {
+    const cases = {
+      127: ['--', 'no-such-command'],
+      124: ['--max-hold', '6s', '--', 'sleep', '60'],
+    };
+    for (const [exitCode, args] of Object.entries(cases)) {
+      const how = { store: fileStore() };
+      assert.equal((await dlock([...period, 'import', ...args], how)).exitCode, Number(exitCode));
+      const { lastSuccessAgo, lastFailureAgo } = (await statusOf(['import'], how)).job;
+      assert.deepEqual([lastSuccessAgo, typeof lastFailureAgo], [null, 'number']);
+    }
+  });
+
+  test('the exit code is that of the command if the store refuses the record', async () => {
+    await using server = await startRedis();
+    const client = await createClient({ url: server.url }).connect();
+    // The keys of the lock and of its period, but not those of the records.
+    const keys = ['~*import', '~*24"\\]'];
+    await client.sendCommand(['ACL', 'SETUSER', 'few', 'on', '>secret', '+@all', '&*', ...keys]);
+    client.destroy();
+    const store = server.url.replace('//', '//few:secret@');
+    for (const exitCode of [3, 0]) {
+      const run = await dlock([...period, 'import', '--', 'sh', '-c', `exit ${exitCode}`], {
+        store,
+      });
+      assert.equal(run.exitCode, exitCode);
+      assert.match(`${run.stderr}`, /^[^\n]*could not be recorded for --status \(NOPERM[^\n]*\n$/);
+    }
+  });
 });
