@@ -1,6 +1,6 @@
 /** Checks arguments. A TypeError or RangeError says what was expected, and what was received. */
 import { type Duration, durationWarning, parseDuration } from './duration.js';
-import { meantOption } from './guesses.js';
+import { hintFor } from './guesses.js';
 import { shown } from './shown.js';
 import { warnOnce } from './warnings.js';
 
@@ -81,23 +81,14 @@ export function checkLimit(callee: Callee, option: string, limit: number): numbe
 /**
  * Checks that `options` is an object, and that all of its options are `known`: misspelt options, and those of other
  * libraries, must not be silently ignored. An option that is undefined counts as absent.
- *
- * @param elsewhere options that only a related function takes, each with the name of that function.
  */
-export function checkOptions(
-  callee: Callee,
-  options: object,
-  known: readonly string[],
-  elsewhere: Readonly<Record<string, string>> = {},
-): void {
+export function checkOptions(callee: Callee, options: object, known: readonly string[]): void {
   const isObject = typeof options === 'object' && options !== null;
   requirements(callee)(TypeError, isObject, 'The options', 'be an object', options);
   for (const [option, value] of Object.entries(options)) {
     if (value === undefined || known.includes(option)) continue;
     const refusal = `Unknown option ${shown(option)} of ${wordsFor(callee)}: it takes ${known.join(', ')}`;
-    const meant = meantOption(option, [...known, ...Object.keys(elsewhere)]);
-    if (meant === undefined) throw new TypeError(refusal);
-    const place = known.includes(meant) ? '' : `, an option of ${elsewhere[meant]}`;
-    throw new TypeError(`${refusal}. Did you mean "${meant}"${place}?`);
+    const hint = hintFor(option, known);
+    throw new TypeError(hint ? `${refusal}. ${hint}` : refusal);
   }
 }

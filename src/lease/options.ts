@@ -119,9 +119,19 @@ export function resolveOptions(
   defaultWait = 0,
 ): ResolvedOptions {
   checkLock(store, name);
-  const lock = () => lockNamed(name);
+  return resolveOptionsOf(() => lockNamed(name), store, options, known, defaultWait);
+}
+
+/** The same for a store that has been checked. @param lock names the lock, or the job, in messages. */
+export function resolveOptionsOf(
+  lock: Callee,
+  store: LockStore,
+  options: WithDurations<AcquireOptions>,
+  known: readonly string[],
+  defaultWait: number,
+): ResolvedOptions {
   const must = requirements(lock);
-  checkOptions(lock, options, known, known === leaseOptions ? { wait: 'acquire' } : {});
+  checkOptions(lock, options, known);
   const { renew = true, minHold: shortest = 0, maxHold: longest = Infinity } = options;
   const { signal, limit = 1, wait: givenWait = defaultWait } = options;
   const { maxTtl } = store;

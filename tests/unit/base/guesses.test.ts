@@ -1,44 +1,81 @@
 /** The refusal of a guessed option names the right one. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { checkOptions } from '../../../src/base/arguments.js';
 import { readArguments } from '../../../src/cli/arguments.js';
-import { acquire, lead, tryAcquire } from '../../../src/index.js';
+import { acquire, tryAcquire } from '../../../src/index.js';
+import { schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 
 const store = new MemoryStore();
 const guessed = (option: string): object => ({ [option]: 3 });
+const scheduleWith = (options: object) => schedule(store, 'a', '@daily', () => {}, options).stop();
 
-test('on a lock, retries and timeout mean wait, and duration means ttl', async () => {
-  const meanings = { retries: 'wait', timeout: 'wait', duration: 'ttl', maxhold: 'maxHold' };
-  for (const [guess, meant] of Object.entries(meanings)) {
-    const advice = new RegExp(`Unknown option "${guess}".* Did you mean "${meant}"\\?$`);
-    await assert.rejects(acquire(store, 'a', guessed(guess)), advice);
+test('a lock names the option that was meant', async () => {
+  const meanings = {
+    wait: 'retries timeout acquireTimeout retryCount retryDelay backoff',
+    ttl: 'duration lockTimeout stale',
+    limit: 'concurrency',
+    maxHold: 'maxhold',
+  };
+  for (const [meant, guesses] of Object.entries(meanings)) {
+    for (const guess of guesses.split(' ')) {
+      const advice = new RegExp(`Unknown option "${guess}" of lock.* Did you mean "${meant}"\\?$`);
+      await assert.rejects(acquire(store, 'a', guessed(guess)), advice);
+    }
   }
 });
 
-test('tryAcquire refers a caller who wants to wait to acquire', async () => {
+test('a job names the option that was meant, and calls itself a job', () => {
+  const meanings = {
+    timeout: 'maxHold',
+    backoff: 'retryDelay',
+    retries: 'attempts',
+    tz: 'timeZone',
+    timezone: 'timeZone',
+    lockTimeout: 'ttl',
+  };
+  for (const [guess, meant] of Object.entries(meanings)) {
+    const advice = new RegExp(`Unknown option "${guess}" of job "a".* Did you mean "${meant}"\\?$`);
+    assert.throws(() => scheduleWith(guessed(guess)), advice);
+  }
+  assert.throws(() => scheduleWith({ maxHold: 0 }), /^RangeError: maxHold of job "a"/);
+});
+
+test('a function that cannot wait, and a store, refer to acquire', async () => {
+  const advice = /Did you mean "wait", an option of acquire\?$/;
   for (const guess of ['retries', 'timeout', 'wait']) {
-    const advice = /Did you mean "wait", an option of acquire\?$/;
     await assert.rejects(tryAcquire(store, 'a', guessed(guess)), advice);
   }
+  assert.throws(() => new MemoryStore(guessed('retryCount')), advice);
 });
 
-test('a function does not suggest an option that it does not take', async () => {
-  const leading = lead(store, 'a', () => {}, guessed('retries'));
-  await assert.rejects(leading, /Unknown option "retries".* maxHold, signal$/);
+test('release does not refer to another function', async () => {
+  await using lease = await acquire(store, 'a');
+  await assert.rejects(lease.release(guessed('timeout')), /it takes after$/);
 });
 
-test('among the options of a job, retries means attempts, and tz means timeZone', () => {
-  const meanings = { retries: 'attempts', tz: 'timeZone', timezone: 'timeZone' };
-  for (const [guess, meant] of Object.entries(meanings)) {
-    const check = () => checkOptions('job', guessed(guess), ['wait', 'attempts', 'timeZone']);
-    assert.throws(check, new RegExp(`Did you mean "${meant}"\\?$`));
+test('each option of another library in docs/migrating.md gets a hint', async () => {
+  const page = readFileSync(new URL('../../../docs/migrating.md', import.meta.url), 'utf8');
+  const notOptions = ['disposer', 'isAcquired', 'error', 'clientError', 'lockSync', 'flock'];
+  const optionsIn = (text: string) =>
+    // All columns but the last, which is that of Dlock.
+    [...text.matchAll(/^\|(.*)\|[^|]*\|$/gm)]
+      .flatMap(([, cells = '']) => [...cells.matchAll(/`([a-z]\w+)(?:: true)?`/g)])
+      .map(([, option = '']) => option)
+      .filter((option) => !notOptions.includes(option) && option !== 'timeZone');
+  const [, ofSchedulers = [], ...ofLocks] = page.split(/^## From /m).map(optionsIn);
+  const hint = /it takes [\w, ]+\. \w/;
+  assert.ok(ofSchedulers.length >= 9 && ofLocks.flat().length >= 15);
+  for (const guess of ofSchedulers) assert.throws(() => scheduleWith(guessed(guess)), hint, guess);
+  for (const guess of ofLocks.flat()) {
+    await assert.rejects(tryAcquire(store, 'a', guessed(guess)), hint, guess);
+    assert.throws(() => new MemoryStore(guessed(guess)), hint, guess);
   }
 });
 
 test('the command names the right option, too', () => {
-  for (const [guess, meant] of Object.entries({ timeout: 'wait', duration: 'ttl' })) {
+  for (const [guess, meant] of Object.entries({ timeout: 'wait', concurrency: 'limit' })) {
     const read = () => readArguments([`--${guess}`, '5s', 'job', '--', 'true'], {});
     assert.throws(read, new RegExp(`did you mean --${meant}\\?$`));
   }
