@@ -14,6 +14,7 @@ import type { Pool } from 'pg';
 export type Migrations = Readonly<Record<string, string>>;
 
 /**
+ * @param pool needs two connections. The lock can share it, since the application does not use it yet.
  * @param version identifies the deployment, for example by the digest of its image. All its instances have the same.
  */
 export async function migrate(

@@ -1,6 +1,9 @@
 /**
  * A custom store that keeps locks in an SQLite table, for the processes of one machine. Each operation is one
  * statement, so it is atomic. All times come from the clock of that machine.
+ *
+ * Locks survive a power failure only with `PRAGMA synchronous = FULL`. That is SQLite's default, but not that of every
+ * client.
  */
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,7 +19,10 @@ interface Statement {
   all(...values: (string | number)[]): unknown[];
 }
 
-/** Rows are never deleted, since they hold the last fence. If the token is empty, nobody holds the lock. */
+/**
+ * If the token is empty, nobody holds the lock. The store never deletes a row, since it holds the last fence. You can do
+ * so a day after its last use: `DELETE FROM locks WHERE ends < (unixepoch() - 86400) * 1000`.
+ */
 const table = `
   CREATE TABLE IF NOT EXISTS locks (
     key   TEXT    PRIMARY KEY,

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
+import { execa } from 'execa';
 import { readPrograms, relocated } from '../support/documents.js';
 import { sharedMemcached, sharedRedis, startRedis } from '../support/servers.js';
 import { Consumer, repository, runtimes, testedVersions } from './consumer.js';
@@ -39,14 +40,22 @@ for (const [name, find] of Object.entries(runtimes).filter(([name]) => native.in
     await consumer.runConsumer('await-using.ts', { runtime: await find() });
   });
 
-  test(`await using works on ${name}, as the manual shows it`, async () => {
+  test(`await using works on ${name}, as the README shows it`, async () => {
     const typed = await readPrograms('ts');
-    const shown = typed.find(({ title }) => title.startsWith('docs/installing.md'));
+    const shown = typed.find(({ title }) => title.startsWith('README.md'));
     assert.match(shown?.code ?? '', /await using/);
     await consumer.write('index.mts', shown?.code);
     assert.equal(await consumer.run('index.mts', { runtime: await find() }), 'imported');
   });
 }
+
+test("the README's first program runs with tsx", async () => {
+  const shown = (await readPrograms('ts')).find(({ title }) => title.startsWith('README.md'));
+  await consumer.write('import.mts', shown?.code);
+  const tsx = join(repository, 'node_modules/.bin/tsx');
+  const { stdout } = await execa(tsx, ['import.mts'], { cwd: consumer.folder });
+  assert.equal(stdout, 'imported');
+});
 
 /** The output of the programs of these pages if no other process is running. */
 const outcomes: Record<string, string> = { 'README.md': 'imported', 'docs/once.md': 'imported' };

@@ -5,8 +5,8 @@ const root = new URL('../../', import.meta.url);
 
 /**
  * A block of code: ` ```ts ` or ` ```ts mark `. A block without a mark is a whole program. The mark `continued` appends
- * the block to the last whole program above it. The mark `service` is for a program that runs until it is stopped. Any
- * other mark is the path of the file that the block shows.
+ * the block to the last whole program above it. The mark `service` is for a program that runs until it is stopped. The
+ * mark `variant` is for a function that replaces the one of the same name in such a program.
  */
 export interface Block {
   /** The page and line where it begins, such as `README.md:31`. */
@@ -23,14 +23,19 @@ export interface Program {
   readonly code: string;
 }
 
-/** The README, all pages of the docs, and the README of the examples, by their path from the root. */
+/** The README, all pages of the docs, the README of the examples, and the internals, by their path from the root. */
 export async function readPages(): Promise<Map<string, string>> {
   const folders = ['docs', 'docs/stores'];
   const manual = folders.map(async (folder) => {
     const files = await readdir(new URL(folder, root));
     return files.filter((file) => file.endsWith('.md')).map((file) => `${folder}/${file}`);
   });
-  const pages = ['README.md', 'examples/README.md', ...(await Promise.all(manual)).flat()];
+  const pages = [
+    'README.md',
+    'examples/README.md',
+    'INTERNALS.md',
+    ...(await Promise.all(manual)).flat(),
+  ];
   const texts = pages.map((page) => readFile(new URL(page, root), 'utf8'));
   return new Map((await Promise.all(texts)).map((text, index) => [pages[index] ?? '', text]));
 }

@@ -70,7 +70,10 @@ describe('--status of a scheduled job', { concurrency: 2 }, () => {
     const raised = [1, 'import has not succeeded for 26 hours'];
     assert.deepEqual(await alertOn(await succeeded(25)), [0, '']);
     assert.deepEqual(await alertOn(await succeeded(27)), raised);
-    assert.deepEqual(await alertOn(fileStore()), raised);
+    const empty = fileStore();
+    assert.deepEqual(await alertOn(empty), [1, `${raised[1]}\nfound nothing in ${empty}`]);
+    await dlock(['--once', '2026-11-24', 'import', '--', 'true'], { store: empty });
+    assert.deepEqual(await alertOn(empty), [0, '']);
     const notDirectory = `file://${join(folder, 'dlock')}`;
     assert.equal((await alertOn(notDirectory))[0], 69);
   });

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { Cron } from 'croner';
 import { eventually } from '../../../src/testing/fixture.js';
 import { cli, fileStore } from '../../support/command.js';
 import { blocksOf, readPages } from '../../support/documents.js';
@@ -24,8 +25,25 @@ const jobs = services.filter(({ code }) => code.includes('schedule('));
 
 test('each program that runs until it is stopped has a test', () => {
   const others = services.filter((service) => !jobs.includes(service));
-  const tested = ['docs/leading.md', 'docs/on-call.md', 'docs/requests.md'];
+  const tested = ['docs/leading.md', 'docs/requests.md'];
   assert.deepEqual(others.map(({ title }) => title.split(':')[0]).sort(), tested);
+});
+
+test('the README begins with await using, in at most 14 lines and without a server', () => {
+  const [first, ...others] = pages[0] ?? [];
+  assert.match(`${first?.title}`, /^README\.md/);
+  const code = `${first?.code}`;
+  assert.ok(code.includes("\nawait using lease = await tryAcquire(store, 'import');\n"));
+  assert.ok(code.includes('new FileStore(') && code.trimEnd().split('\n').length <= 14);
+  assert.match(`${others.find(({ language }) => language === 'js')?.code}`, /await locked\(/);
+});
+
+test("the README's job leaves time for a takeover before its next run", () => {
+  const [, pattern = '', work = ''] =
+    /'([*/\d ]{9,})'.*sleep\(([\d_]+)/s.exec(`${jobs[0]?.code}`) ?? [];
+  const [one = 0, next = 0] = new Cron(pattern).nextRuns(2).map(Number);
+  const twoTtls = 60_000;
+  assert.ok(next - one > Number(work.replaceAll('_', '')) + twoTtls);
 });
 
 describe('a reader who follows a page sees what it shows', { concurrency: true }, () => {
@@ -46,13 +64,15 @@ describe('a reader who follows a page sees what it shows', { concurrency: true }
     });
   }
 
-  test('README.md: of two processes, one imports', async () => {
-    using project = new Project({});
-    const [program = ''] = shown('README.md', 'js');
-    // On a busy machine, the two processes may start seconds apart.
-    await project.save('import.mjs', program.replace('2_000', '15_000'));
-    await project.type(shown('README.md', 'console')[0]);
-  });
+  for (const language of ['ts', 'js']) {
+    test(`README.md: of two processes, one imports, in ${language}`, async () => {
+      using project = new Project({});
+      const [program = ''] = shown('README.md', language);
+      // On a busy machine, the two processes may start seconds apart.
+      await project.save('import.mjs', program.replace('2_000', '15_000'));
+      await project.type(shown('README.md', 'console')[0]?.replaceAll('.mts', '.mjs'));
+    });
+  }
 
   test('docs/crontab.md: a period runs once', async () => {
     using project = new Project({ DLOCK_STORE: fileStore() });
@@ -74,21 +94,5 @@ describe('a reader who follows a page sees what it shows', { concurrency: true }
     await second.ends('SIGTERM');
     const [output] = shown('docs/leading.md', 'text');
     for (const each of [first, second]) assertPrinted(each.printed(), output);
-  });
-
-  test('docs/on-call.md: a stuck lock is found and broken, and the job is run by hand', async () => {
-    await using server = await startRedis();
-    using project = new Project({ DLOCK_STORE: server.url });
-    await project.install(cli);
-    const [program = ''] = shown('docs/on-call.md', 'js');
-    const options = "{ owner: 'web-3 pid 4711' }";
-    await project.save('stuck.mjs', program.replace('DLOCK_STORE', `DLOCK_STORE, ${options}`));
-    const stuck = project.start('stuck.mjs');
-    await stuck.prints(1);
-    const hasOwner = async () => (await project.run('sleep 2; dlock --status')).includes('web-3');
-    await eventually('the owner is recorded', hasOwner, 60_000);
-    for (const session of shown('docs/on-call.md', 'console')) await project.type(session);
-    await stuck.ends();
-    assertPrinted(stuck.printed(), shown('docs/on-call.md', 'text').join(''));
   });
 });

@@ -65,12 +65,17 @@ export class Project {
   start(file: string) {
     const child = execa(process.execPath, [file], { ...this.#options, forceKillAfterDelay: false });
     this.#started.push(child);
-    let printed = '';
+    let [printed, logged] = ['', ''];
     child.stdout.on('data', (data) => {
       printed += data;
     });
+    child.stderr.on('data', (data) => {
+      logged += data;
+    });
     return {
       printed: () => printed,
+      /** What it has written to stderr. */
+      logged: () => logged,
       /** Waits until the program has printed so many lines. */
       async prints(lines: number) {
         const hasPrinted = () => printed.split('\n').length > lines;

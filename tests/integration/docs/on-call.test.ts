@@ -1,0 +1,84 @@
+/** Follows the guide from "Going live" through "A night on call", with the `DLOCK_STORE` that these pages set. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { openStore } from 'dlock-js/open';
+import { doneToken } from '../../../src/base/names.js';
+import { historyLife, lastRecord } from '../../../src/schedule/format.js';
+import { eventually } from '../../../src/testing/fixture.js';
+import { cli, fileStore, statusOf } from '../../support/command.js';
+import { relocated } from '../../support/documents.js';
+import { startRedis } from '../../support/servers.js';
+import { assertPrinted, Project, shown } from './reader.js';
+
+const [live, onCall] = ['docs/production.md', 'docs/on-call.md'];
+const urlOn = (page: string) => /^export DLOCK_STORE='(.*)'$/m.exec(shown(page, 'sh').join())?.[1];
+
+const [program = ''] = shown(live, 'js');
+const worker = program
+  .replace("'* * * * *'", "'* * * * * *'")
+  .replace('DLOCK_STORE', "DLOCK_STORE, { owner: 'web-3 pid 4711' }");
+const [listing, breaking, byHand = ''] = shown(onCall, 'console');
+const [alert] = shown('docs/status.md', 'sh');
+
+describe('a night on call', { concurrency: true }, () => {
+  test('on Redis, with a prefix', async () => {
+    assert.match(`${urlOn(live)}`, /\?prefix=\w/);
+    assert.equal(urlOn(onCall), urlOn(live));
+    await using server = await startRedis();
+    await follow(relocated(`${urlOn(live)}`, { '127.0.0.1:6379': new URL(server.url).host }));
+  });
+
+  test('on files', () => follow(fileStore()));
+});
+
+async function follow(store: string): Promise<void> {
+  using project = new Project({ DLOCK_STORE: store });
+  await project.install(cli);
+  const until = (what: string, holds: () => boolean | Promise<boolean>) =>
+    eventually(what, holds, 100_000);
+  const status = () => statusOf(['import'], { store });
+  const alertSays = () => project.run(`${alert}`);
+
+  await project.save('worker.mjs', worker);
+  const healthy = project.start('worker.mjs');
+  await until('the import has run', () => healthy.printed().includes(': ran'));
+  await healthy.ends('SIGINT');
+  assert.equal(await alertSays(), '');
+
+  await project.save('stuck.mjs', worker.replace('sleep(100', 'sleep(3_600_000'));
+  const stuck = project.start('stuck.mjs');
+  const hangs = async () => (await status()).job.run.state === 'running';
+  await until('the import hangs', hangs);
+  await passHours(store, 27);
+  assert.equal(await alertSays(), 'import has not succeeded for 26 hours');
+
+  // The lease on the period is renewed a moment after that on the lock, so this waits for the second renewal.
+  await until(
+    'the owners are recorded',
+    async () => (await status()).locks[0].holders[0].heldFor > 7_000,
+  );
+  await project.type(listing);
+  const history = (await project.run('dlock --status import')).split('\n').slice(-2).join('\n');
+  assertPrinted(history.replace(/\d+d \d+h/, '1s'), shown(onCall, 'text')[0]);
+  const { period } = (await status()).job.run;
+
+  // Typed too early, while the scheduled run still has the lock.
+  let hasRun = false;
+  const madeUp = project.type(byHand.replace(/\d{4}-\S+Z/, period)).finally(() => (hasRun = true));
+  await until('the run by hand waits', async () => hasRun || (await status()).locks[0].waiting > 0);
+  assert.equal(hasRun, false);
+
+  await project.type(breaking);
+  await until('the worker has lost its lease', () => stuck.logged().includes('is lost'));
+  await Promise.all([stuck.ends('SIGINT'), madeUp]);
+  assert.equal(await alertSays(), '');
+  const { periods } = await statusOf(['import', '--once', period], { store });
+  assert.equal(periods[0].state, 'done');
+}
+
+/** Makes the last success of the import look so many hours old. */
+async function passHours(url: string, hours: number): Promise<void> {
+  await using store = await openStore(url, { timeout: '1m' });
+  const life = historyLife(store) - hours * 3_600_000;
+  assert.ok(await store.extend(lastRecord('import', 'success'), doneToken, life));
+}
