@@ -100,6 +100,10 @@ export class SqliteStore implements LockStore {
     }
   }
 
+  /**
+   * Takes SQLite's write lock first. Otherwise SQLite can refuse a statement halfway through. libsql 0.5 then runs that
+   * statement with its old values the next time, and so takes the wrong lock.
+   */
   #begin(end: number): boolean {
     try {
       this.#database.exec('BEGIN IMMEDIATE');

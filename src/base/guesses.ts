@@ -12,7 +12,7 @@ const lockOptions: Answers = {
 /** For a job, these come first. */
 const jobOptions: Answers = {
   attempts: 'retries retryCount',
-  retryDelay: 'backoff retryInterval',
+  retryDelay: 'backoff retryInterval retryJitter',
   maxHold: 'timeout',
   timeZone: 'tz timeZone utcOffset',
 };
@@ -26,6 +26,7 @@ const remedies: Answers = {
   'Use lease.signal, which aborts when the lease is lost': 'onLockLost onCompromised',
   'Dlock chooses the token itself. To take over a lease, call adopt':
     'identifier acquiredExternally',
+  'If the store has a prefix, set it with the store\'s option "prefix"': 'keyPrefix',
   'If a file has several names, name the lock by its real path': 'realpath',
   'Pass the name as the second argument of schedule or acquire': 'name',
   'Leave it out: schedule runs a job on one server, and never twice at the same time':

@@ -13,12 +13,22 @@ export async function loadStore(
 ): Promise<ManagedStore> {
   // The check reads the file system, for which a process with a single store may have no permission.
   if (targets.length > 1) checkDistinct(targets);
+  // By name, since a copy would leave out getters and inherited options.
+  const { ttl, timeout, owner, createTable, maxConnections } = options;
   const prefix = prefixOf(targets, options.prefix);
-  const members = await Promise.all(targets.map((each) => loadOne(each, { ...options, prefix })));
+  const all: Required<OpenStoreOptions> = {
+    prefix,
+    ttl,
+    timeout,
+    owner,
+    createTable,
+    maxConnections,
+  };
+  const members = await Promise.all(targets.map((target) => loadOne(target, all)));
   const [only] = members;
   if (only && members.length === 1) return only;
   const { QuorumStore } = await import('../stores/quorum/index.js');
-  const store = new QuorumStore(members, { ttl: options.ttl, timeout: options.timeout });
+  const store = new QuorumStore(members, { ttl, timeout });
   const close = () => Promise.all(members.map((member) => member.close()));
   return new ManagedStore(permanent({ store, server: { kind: 'quorum', members } }, close));
 }

@@ -156,6 +156,8 @@ function readParameters(
     }
     const isName = (each: string) => folded(each) === folded(name);
     const knownName = ['prefix', ...known].find(isName);
+    if (knownName === 'prefix' && 'prefix' in parameters)
+      throw new UsageError('the URL of the store names a prefix twice; remove one of them');
     if (knownName) parameters[knownName] = decoded(value);
     else if (skipped.split(/\s+/).some(isName)) ignored.push(name);
     else if (passesOthers) others.push([name, decoded(value)]);

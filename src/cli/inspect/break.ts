@@ -69,7 +69,8 @@ export async function breakLock(tools: Tools, request: Request): Promise<number>
     () => isForced && conclude(tools, name, taken, isForced),
   );
   const hasTaken = taken.length > 0 || periods.hasTaken;
-  if (lock.holders.length === 0 && !hasTaken && !periods.isBlocked) survey.noteNothingFound();
+  if (lock.holders.length === 0 && !hasTaken && !periods.isBlocked)
+    survey.notePlace('found nothing to break');
   if (isForced && hasTaken) {
     messages.write(
       'error',

@@ -25,7 +25,7 @@ export async function status(
     name === undefined
       ? { locks: await survey.locks(), periods: [], job: null }
       : await readOne(survey, store, name, period);
-  if (locks.length === 0) survey.noteNothingFound();
+  if (locks.length === 0) survey.notePlace('no lock is held');
   if (isJson) {
     const { isComplete: complete, notes } = survey;
     return jsonOf({ locks: locks.map(lockOf), periods, job, complete, notes });
@@ -54,7 +54,7 @@ async function readOne(
   const running = periods.findLast(({ state }) => state === 'running');
   const job = await readJob(survey, store, name, period ?? running?.period ?? found.latestBegun);
   const isKnown = job || lock.isForeign || transactions.length > 0;
-  if (!isKnown && ![lock, ...found.periods].some(isInUse)) survey.noteNothingFound();
+  if (!isKnown && ![lock, ...found.periods].some(isInUse)) survey.notePlace('found nothing');
   return { locks: [lock], periods, job };
 }
 

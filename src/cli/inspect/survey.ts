@@ -79,9 +79,9 @@ export class Survey {
     this.#notes.add(text);
   }
 
-  /** With a wrong store or prefix, every lock looks free. */
-  noteNothingFound(): void {
-    this.note(`found nothing in ${this.#place}`);
+  /** For an empty answer: with a wrong store or prefix, every lock looks free. */
+  notePlace(finding: string): void {
+    this.note(`${finding} in ${this.#place}`);
   }
 
   lock(name: string): Promise<LockStatus> {

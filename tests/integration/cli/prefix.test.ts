@@ -64,17 +64,23 @@ describe('an empty answer says where dlock has looked', { concurrency: 2 }, () =
     await using _lease = await tryAcquire(store, 'import');
     // The default user needs no password, so Redis accepts any.
     const how = { store: server.url.replace('//', '//default:very-secret@') };
-    const note = `found nothing in ${server.url}, under the prefix "dlock:"`;
+    const place = ` in ${server.url}, under the prefix "dlock:"`;
     for (const args of questions) {
       const empty = await dlock(args, how);
       assert.equal(empty.exitCode, 0);
-      assert.equal(`${empty.stderr}`.split('\n').at(-2), `dlock: ${note}`);
+      assert.ok(`${empty.stderr}`.endsWith(`${place}\n`), `${empty.stderr}`);
     }
-    const json = { locks: [], periods: [], job: null, complete: true, notes: [note] };
+    const json = {
+      locks: [],
+      periods: [],
+      job: null,
+      complete: true,
+      notes: [`no lock is held${place}`],
+    };
     assert.deepEqual(await statusOf([], how), json);
     for (const args of questions) {
       const found = await dlock(['--prefix', 'shop:', ...args], how);
-      assert.doesNotMatch(`${found.stderr}`, /found nothing/, args.join(' '));
+      assert.doesNotMatch(`${found.stderr}`, /under the prefix/, args.join(' '));
     }
   });
 

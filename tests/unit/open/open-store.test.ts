@@ -23,7 +23,7 @@ test('options are checked, and reach every kind of store', async () => {
     mongodb://host etcd://host,host`;
   for (const url of urls.split(/\s+/)) {
     await assert.rejects(openStore(url, { ttl: 0 }), RangeError);
-    await using store = await openStore(url, { ttl: '1m', timeout: 7_000 });
+    await using store = await openStore(url, Object.create({ ttl: '1m', timeout: 7_000 }));
     assert.deepEqual([store.ttl, store.timeout], [60_000, 7_000], url);
   }
 });
@@ -35,6 +35,7 @@ test('a prefix in the URL must agree with the option, and with the other members
     await assert.rejects(openStore(url, { prefix: 'app:' }), both);
   }
   await assert.rejects(openStore('redis://host?prefix=', { prefix: 'dlock:' }), /two prefixes/);
+  await assert.rejects(openStore('redis://host?prefix=app:&prefix=shop:'), /names a prefix twice/);
   const quorum = 'redis://one?prefix=shop:,redis://two,redis://three?prefix=app:';
   await assert.rejects(openStore(quorum), /"shop:" in one URL, and "app:" in another/);
 });
