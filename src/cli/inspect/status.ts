@@ -25,7 +25,7 @@ export async function status(
     name === undefined
       ? { locks: await survey.locks(), periods: [], job: null }
       : await readOne(survey, store, name, period);
-  if (locks.length === 0) survey.notePlace('no lock is held');
+  if (locks.length === 0) survey.notePlace('found no held lock');
   if (isJson) {
     const { isComplete: complete, notes } = survey;
     return jsonOf({ locks: locks.map(lockOf), periods, job, complete, notes });

@@ -75,7 +75,7 @@ describe('an empty answer says where dlock has looked', { concurrency: 2 }, () =
       periods: [],
       job: null,
       complete: true,
-      notes: [`no lock is held${place}`],
+      notes: [`found no held lock${place}`],
     };
     assert.deepEqual(await statusOf([], how), json);
     for (const args of questions) {
