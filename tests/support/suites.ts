@@ -68,6 +68,7 @@ const longest = [
   'tests/integration/cli/on-call.test.ts',
   'tests/integration/docs/code-blocks.test.ts',
   'tests/integration/docs/guide.test.ts',
+  'tests/integration/docs/on-call.test.ts',
   'tests/integration/open/recovery.test.ts',
   'tests/integration/stores/redis/cluster.test.ts',
   'tests/integration/stores/mongodb/store.test.ts',

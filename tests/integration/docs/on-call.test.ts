@@ -16,7 +16,7 @@ const urlOn = (page: string) => /^export DLOCK_STORE='(.*)'$/m.exec(shown(page, 
 const [program = ''] = shown(live, 'js');
 const worker = program
   .replace("'* * * * *'", "'* * * * * *'")
-  .replace('DLOCK_STORE', "DLOCK_STORE, { owner: 'web-3 pid 4711' }");
+  .replace("timeout: '3s'", "$&, owner: 'web-3 pid 4711'");
 const [listing, breaking, byHand = ''] = shown(onCall, 'console');
 const [alert] = shown('docs/status.md', 'sh');
 
