@@ -216,6 +216,10 @@ export class LocalQueue implements Successors, WaiterEvents {
     const outcome = await first.attempt(how);
     const wasPassedOn = this.#isPassedOn;
     this.#isPassedOn = false;
+    if (!outcome) {
+      this.#place = undefined;
+      return;
+    }
     if (!(outcome instanceof HeldLease)) {
       this.#place = outcome.place;
       this.#heldUntil = now();

@@ -2,8 +2,9 @@
 import { onAbort } from '../base/abort.js';
 import { Alarm } from '../base/alarm.js';
 import { clock, now } from '../base/clock.js';
+import { withdrawn } from '../lease/admission.js';
 import { type AttemptOptions, attempt, type Refusal } from '../lease/attempt.js';
-import type { HeldLease } from '../lease/lease.js';
+import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
 import type { Lock } from '../lease/request.js';
 
@@ -12,6 +13,8 @@ import type { Lock } from '../lease/request.js';
  * free locks without notifying anybody, and a lock that has become free must not be reported as held.
  */
 const lastAnswer = 250;
+/** If the time limit of a request ends this many milliseconds too late, the process was paused. */
+const shortestPause = 100;
 
 /** What happens to a waiter. */
 export interface WaiterEvents {
@@ -37,6 +40,8 @@ export class Waiter {
   #reject = (_error: unknown) => {};
   #hadLastTurn = false;
   #isOver = false;
+  /** Whether a pause has spoilt an attempt, and the store has not answered promptly since. */
+  #wasPaused = false;
 
   constructor(lock: Lock, options: ResolvedOptions, events: WaiterEvents) {
     const { wait, signal } = options;
@@ -53,10 +58,28 @@ export class Waiter {
     this.#stopListening = signal && onAbort(signal, () => this.reject(signal.reason));
   }
 
-  /** Makes one attempt, in the async context of the caller. Once sent, it goes on even if the caller stops waiting. */
-  attempt(how: AttemptOptions): Promise<HeldLease | Refusal> {
+  /**
+   * Makes one attempt, in the async context of the caller. Once sent, it goes on even if the caller stops waiting.
+   *
+   * Resolves to undefined if the process seems to have been paused during the attempt, so that it timed out or its
+   * lease has already expired. The caller then has to ask again. If that happens twice in a row, the store is too slow,
+   * and the outcome stands.
+   */
+  async attempt(how: AttemptOptions): Promise<HeldLease | Refusal | undefined> {
+    const { options } = this;
     const all = { ...how, wanted: this.since, isWanted: () => !this.#isOver };
-    return this.#waitEnd.runInAsyncScope(attempt, null, this.#lock, this.options, all);
+    const start = now();
+    try {
+      const outcome = await this.#waitEnd.runInAsyncScope(attempt, null, this.#lock, options, all);
+      if (now() - start < options.ttl / 2) this.#wasPaused = false;
+      if (!(outcome instanceof HeldLease) || outcome.held || this.#wasPaused) return outcome;
+      outcome.discard();
+    } catch (error) {
+      const isLate = now() - start > options.timeout + shortestPause;
+      if (!isLate || this.#wasPaused || error === withdrawn) throw error;
+    }
+    this.#wasPaused = true;
+    return undefined;
   }
 
   /**

@@ -69,7 +69,7 @@ export class FakeClock implements Clock {
       next.callback();
       await settled();
     }
-    this.#pass(end - this.#monotonic);
+    this.#pass(Math.max(0, end - this.#monotonic));
   }
 
   /** Advances time from timer to timer until `promise` settles. */

@@ -9,7 +9,7 @@ import type { Lease } from '../../../src/lease/lease.js';
 import type { Attempt } from '../../../src/store.js';
 import { altered } from '../../../src/testing/fixture.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';
-import { cut, deferred, ScriptedStore } from '../../support/scripted-store.js';
+import { cut, deferred, never, ScriptedStore } from '../../support/scripted-store.js';
 
 const clock = useFakeClock();
 let store: ScriptedStore;
@@ -19,6 +19,12 @@ beforeEach(() => {
 
 const granted: Attempt = { granted: true };
 const refused: Attempt = { granted: false };
+
+/** An answer before which the process is paused for `ms` milliseconds. */
+const pausedFor = (ms: number, answer: Attempt | Promise<Attempt>) => () => {
+  clock.block(ms);
+  return answer;
+};
 
 describe('the error of a wait that times out', () => {
   test('names another process as the holder', async () => {
@@ -336,17 +342,38 @@ describe('callers that stop waiting', () => {
     await (await acquire(store, 'import')).release();
   });
 
-  test('a grant that arrives after its own short ttl fails only the caller that asked for it', async () => {
-    store.answers.acquire = [
-      () => {
-        clock.block(100);
-        return granted;
-      },
-    ];
+  test('a store that is slower than a ttl fails only the caller with that ttl', async () => {
+    store.answers.acquire = [pausedFor(100, granted)];
     const hasty = acquire(store, 'import', { ttl: 50 }).catch((error) => error);
     const other = acquire(store, 'import');
     assert.match((await hasty).message, /only after its ttl/);
     await (await other).release();
+  });
+
+  test('a caller that is paused during a grant gives that lock back, and asks again', async () => {
+    store.answers.acquire = [pausedFor(60_000, granted), granted];
+    const lease = await clock.passing(acquire(store, 'import'));
+    const [late, ...later] = store.requests;
+    const released = later.filter(({ operation }) => operation === 'release');
+    assert.deepEqual(
+      released.map(({ token }) => token),
+      [late?.token],
+    );
+    assert.notEqual(lease.token, late?.token);
+    assert.equal(await lease.release(), true);
+  });
+
+  test('callers go on waiting after each pause during which a request timed out', async () => {
+    const unanswered = pausedFor(60_000, never);
+    store.answers.acquire = [unanswered, refused, unanswered, granted];
+    const take = async () => (await acquire(store, 'import')).release();
+    assert.deepEqual(await clock.passing(Promise.all([take(), take()])), [true, true]);
+  });
+
+  test('a process that is paused again and again still hears of an outage', async () => {
+    store.answers.acquire = [pausedFor(6_000, never)];
+    await assert.rejects(clock.passing(acquire(store, 'import')), /no answer within 5000 ms/);
+    assert.equal(store.count('acquire'), 2);
   });
 
   test('any number of callers with the same signal add one listener, and leave none', async () => {
