@@ -39,6 +39,19 @@ export class EtcdLeases {
     return ID;
   }
 
+  /**
+   * Creates a lease, and passes it to `write`, which attaches a key to it. If the process or the server stalls in
+   * between, the lease expires, and the write changes nothing. Then it is repeated once, with a new lease.
+   */
+  async use<T>(ms: number, write: (lease: string) => Promise<T>): Promise<T> {
+    try {
+      return await write(await this.grant(ms));
+    } catch (error) {
+      if (!isExpiredLease(error)) throw error;
+      return write(await this.grant(ms));
+    }
+  }
+
   /** Restarts the time of a lease. Resolves to its length in seconds, or to 0 if it has expired. */
   async keepAlive(ID: string): Promise<number> {
     const answer = await this.#gateway.call('lease/keepalive', { ID }, 'repeatable');

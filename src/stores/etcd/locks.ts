@@ -40,10 +40,13 @@ export class Locks {
    * transaction. If the request is repeated with the same token, the fence is the same, unless an extension has written
    * the lock since.
    */
-  async take({ keys, token }: Claim, ttl: number, revision: number): Promise<Taken> {
-    const { gateway, leases } = this.#access;
+  take(claim: Claim, ttl: number, revision: number): Promise<Taken> {
     // If the answer is lost, the lease is never used, and expires.
-    const lease = await leases.grant(ttl);
+    return this.#access.leases.use(ttl, (lease) => this.#take(claim, lease, revision));
+  }
+
+  async #take({ keys, token }: Claim, lease: string, revision: number): Promise<Taken> {
+    const { gateway, leases } = this.#access;
     let expected: number | undefined = revision;
     for (let round = 0; round < mostRounds && expected !== undefined; round++) {
       const outcome: Outcome = await transact(gateway, {
@@ -104,10 +107,10 @@ export class Locks {
       }
       // From the grant on, the time of the new lease runs.
       this.#moving.set(holder, move);
-      const lease = await leases.grant(ttl);
-      const moved = await transact(gateway, {
-        when: [compare.modified(keys.lock, held.modRevision)],
-        does: [operation.put(keys.lock, token, lease)],
+      const [lease, moved] = await leases.use(ttl, async (lease) => {
+        const when = [compare.modified(keys.lock, held.modRevision)];
+        const does = [operation.put(keys.lock, token, lease)];
+        return [lease, await transact(gateway, { when, does })] as const;
       });
       if (this.#moving.get(holder) === move) this.#moving.delete(holder);
       leases.revoke(moved.succeeded ? held.lease : lease);

@@ -58,15 +58,16 @@ export class Queue {
   }
 
   /** Resolves to false if the lock has come free, or the place already exists. */
-  async #add({ keys, token }: Claim, kept: number): Promise<boolean> {
+  #add({ keys, token }: Claim, kept: number): Promise<boolean> {
     const { gateway, leases } = this.#access;
     const place = keys.place(token);
-    const lease = await leases.grant(kept);
-    const { succeeded } = await transact(gateway, {
-      when: [compare.exists(keys.lock), compare.created(place, 0)],
-      does: [operation.put(place, '', lease)],
+    return leases.use(kept, async (lease) => {
+      const { succeeded } = await transact(gateway, {
+        when: [compare.exists(keys.lock), compare.created(place, 0)],
+        does: [operation.put(place, '', lease)],
+      });
+      if (!succeeded) leases.revoke(lease);
+      return succeeded;
     });
-    if (!succeeded) leases.revoke(lease);
-    return succeeded;
   }
 }

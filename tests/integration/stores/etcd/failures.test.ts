@@ -7,6 +7,7 @@ import { EtcdStore } from 'dlock-js/etcd';
 import { eventually, isFree, thief } from '../../../../src/testing/fixture.js';
 import { acquireThroughOutages, ask, keysUnder } from '../../../support/etcd-talk.js';
 import { countTogether } from '../../../support/many-processes.js';
+import { startProxy } from '../../../support/proxy/proxy.js';
 import { type EtcdCluster, startEtcdCluster } from '../../../support/servers/etcd.js';
 import { startSilentServer } from '../../../support/servers/silent.js';
 import { type OwnServer, startEtcd } from '../../../support/servers.js';
@@ -98,6 +99,37 @@ describe('etcd of one node', () => {
       const { grantedTTL } = await ask(server.url, 'lease/timetolive', { ID: pair.lease });
       assert.equal(grantedTTL, '21');
     }
+  });
+
+  test('a request succeeds although its new lease has expired before it was used', async () => {
+    let isNextSpoilt = false;
+    await using proxy = await startProxy(server.port, (link) => {
+      for (const socket of [link.client, link.server]) socket.once('close', link.cut);
+      link.client.pipe(link.server);
+      link.server.on('data', async (bytes) => {
+        const [, ID] = /"ID":"(\d+)","TTL":"\d+"}$/.exec(`${bytes}`.trim()) ?? [];
+        if (ID && isNextSpoilt) {
+          isNextSpoilt = false;
+          await ask(server.url, 'lease/revoke', { ID });
+        }
+        link.client.write(bytes);
+      });
+    });
+    const stalled = new EtcdStore(`http://127.0.0.1:${proxy.port}`);
+    const spoilt = async <T>(request: () => Promise<T>) => {
+      isNextSpoilt = true;
+      const answer = await request();
+      assert.equal(isNextSpoilt, false, 'a lease was revoked');
+      return answer;
+    };
+    const holder = 'a'.repeat(32);
+    assert.ok((await spoilt(() => stalled.acquire('stalled', holder, 60_000))).granted);
+    assert.equal(await spoilt(() => stalled.extend('stalled', holder, 50_000)), true);
+    await using _ = await stalled.watch('stalled', () => {});
+    assert.ok(
+      'placeFor' in (await spoilt(() => stalled.acquire('stalled', thief, 60_000, 60_000))),
+    );
+    for (const token of [thief, holder]) await stalled.release('stalled', token);
   });
 
   test('requests to a frozen server time out, and leave no lock behind when it continues', async () => {
