@@ -13,6 +13,8 @@ export async function openGlide(
 ): Promise<OpenGlideClient> {
   const { hostname: host, port } = new URL(url);
   const addresses = [{ host, port: Number(port) }];
-  const client = await GlideClient.createClient({ addresses, ...configuration });
+  // As long as ioredis waits. GLIDE's two seconds are too few for a busy machine.
+  const defaults = { addresses, advancedConfiguration: { connectionTimeout: 10_000 } };
+  const client = await GlideClient.createClient({ ...defaults, ...configuration });
   return Object.assign(client, { [Symbol.asyncDispose]: async () => client.close() });
 }

@@ -37,12 +37,12 @@ const nightly = [
   'tests/integration/faults/hostile-directories.test.ts',
   'tests/integration/faults/hostile-replies.test.ts',
   'tests/integration/stores/file/model.test.ts',
-  'tests/stress/chaos/chaos.test.ts',
+  'tests/stress/chaos/chaos.serial.test.ts',
   'tests/stress/scale/scale.test.ts',
-  'tests/stress/weather/mutants.test.ts',
+  'tests/stress/weather/mutants.serial.test.ts',
   // Rare clients and settings.
   'tests/integration/stores/mysql/failover.test.ts',
-  'tests/integration/stores/postgres/failover.test.ts',
+  'tests/integration/stores/postgres/failover.serial.test.ts',
   'tests/integration/stores/postgres/pglite.test.ts',
   'tests/integration/stores/redis/clients.test.ts',
   'tests/integration/stores/shared/client-settings.test.ts',
@@ -63,7 +63,6 @@ const nightly = [
 
 /** These files start first. If a long file started last, the run would wait for that file alone. */
 const longest = [
-  'tests/stress/chaos/chaos.test.ts',
   'tests/stress/weather/weather.test.ts',
   'tests/integration/cli/on-call.test.ts',
   'tests/integration/docs/code-blocks.test.ts',
@@ -171,7 +170,8 @@ async function run(paths: string[], concurrency: number): Promise<void> {
     ...(suite === 'examples' && { TSX_TSCONFIG_PATH: resolve('examples/tsconfig.json') }),
   };
   const beside = (file: string) => new URL(file, import.meta.url);
-  const preload = ['--import', 'tsx', '--import', beside('assert-ok.js').href];
+  const modules = ['tsx', beside('assert-ok.js').href, beside('end-after-failure.js').href];
+  const preload = modules.flatMap((module) => ['--import', module]);
   const timeout = 600_000;
   // Only `node --test` itself understands options such as those for coverage.
   const plain = `--test --test-reporter=spec --test-concurrency=${concurrency} --test-timeout=${timeout}`;

@@ -3,7 +3,7 @@
  * once, so that each process starts as fast as plain Node.js.
  */
 import { type ChildProcess, type ForkOptions, fork } from 'node:child_process';
-import { once } from 'node:events';
+import { on, once } from 'node:events';
 import { existsSync, mkdirSync } from 'node:fs';
 import { basename, dirname, extname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -30,6 +30,20 @@ export function forkCompiled(path: string, args: string[], options: ForkOptions)
   workers.add(worker);
   worker.once('exit', () => workers.delete(worker));
   return worker;
+}
+
+const inboxes = new WeakMap<ChildProcess, AsyncIterator<unknown[]>>();
+
+/**
+ * Resolves to the next message of a worker, and rejects if the worker ends without one. From the first call on, no
+ * message is lost, even if two arrive together.
+ */
+export async function nextMessage<T = unknown>(worker: ChildProcess): Promise<T> {
+  const inbox = inboxes.get(worker) ?? on(worker, 'message', { close: ['disconnect'] });
+  inboxes.set(worker, inbox);
+  const { done, value } = await inbox.next();
+  if (done) throw new Error(`the worker ended with ${await ended(worker)}, and sent no message`);
+  return value[0] as T;
 }
 
 /** Resolves to the exit code, or the signal, of a worker. */

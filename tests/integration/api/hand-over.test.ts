@@ -1,6 +1,5 @@
 /** Hands a lease over to another process. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { acquire, adopt } from 'dlock-js';
@@ -8,7 +7,7 @@ import { assertFree, assertTaken } from '../../../src/testing/fixture.js';
 import { connectStore } from '../../support/connect.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import { sharedMemcached, sharedRedis } from '../../support/servers.js';
-import { ended, startWorker } from '../../support/workers.js';
+import { ended, nextMessage, startWorker } from '../../support/workers.js';
 
 const directory = temporaryDirectory();
 
@@ -28,7 +27,7 @@ for (const url of urls) {
     const ticket = lease.handOver();
     const worker = startWorker(adopter, url, JSON.stringify(ticket));
     t.after(() => worker.kill('SIGKILL'));
-    assert.equal((await once(worker, 'message'))[0], `adopted ${lease.fence}`);
+    assert.equal(await nextMessage(worker), `adopted ${lease.fence}`);
     await assertTaken(store, name);
     worker.send('release');
     assert.equal(await ended(worker), 0);

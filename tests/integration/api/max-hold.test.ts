@@ -1,6 +1,5 @@
 /** `maxHold` on real servers: another process gets the lock in time, even if the holder hangs. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { after, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { acquire } from 'dlock-js';
@@ -11,7 +10,7 @@ import { temporaryDirectory } from '../../support/servers/directories.js';
 import { startMongodb, withoutMongodb } from '../../support/servers/mongodb.js';
 import { openSchema } from '../../support/servers/postgres.js';
 import { sharedEtcd, sharedMemcached, sharedRedis } from '../../support/servers.js';
-import { startWorker } from '../../support/workers.js';
+import { nextMessage, startWorker } from '../../support/workers.js';
 
 const worker = new URL('./workers/hanging.ts', import.meta.url);
 const ttl = 600_000;
@@ -56,15 +55,14 @@ describe('another process gets the lock after maxHold, long before the ttl ends'
         const lock = `hung ${process.pid} ${how}`;
         const holder = startWorker(worker, url, lock, `${ttl}`, `${maxHold}`);
         t.after(() => holder.kill('SIGKILL'));
-        await once(holder, 'message');
-        const lost = once(holder, 'message') as Promise<[number]>;
+        await nextMessage(holder);
         if (how === 'is stopped') holder.kill('SIGSTOP');
         const { store, close } = await connectStore(url);
         t.after(close);
         const lease = await acquire(store, lock, { wait: 20_000 });
         const taken = Date.now();
         holder.kill('SIGCONT');
-        const [lastHeld] = await lost;
+        const lastHeld = await nextMessage<number>(holder);
         assert.ok(lastHeld <= taken, `both held the lock for ${lastHeld - taken} ms`);
         await lease.release();
       });

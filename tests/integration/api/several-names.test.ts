@@ -1,13 +1,12 @@
 /** Processes that take the same two locks together, but name them in different orders. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { eventually, isFree, thief } from '../../../src/testing/fixture.js';
 import { connectStore } from '../../support/connect.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import { sharedRedis } from '../../support/servers.js';
-import { ended, startWorker } from '../../support/workers.js';
+import { ended, nextMessage, startWorker } from '../../support/workers.js';
 
 const directory = temporaryDirectory();
 
@@ -30,10 +29,8 @@ const settings: Record<string, Setting> = {
 /** A process that waits for the start signal. */
 async function startTaker(client: string, url: string, names: string[], ttl: number, rounds = 1) {
   const child = startWorker(file, client, url, ...names, `${ttl}`, `${rounds}`);
-  await once(child, 'message');
-  const told = once(child, 'message').then(([fences]) => fences as Record<string, number>[]);
-  const failed = once(child, 'exit').then(([code]) => assert.fail(`it ended with ${code}`));
-  const outcome = Promise.race([told, failed]);
+  await nextMessage(child);
+  const outcome = nextMessage<Record<string, number>[]>(child);
   // A killed process reports nothing.
   outcome.catch(() => {});
   return { child, begin: () => child.send('begin'), outcome };

@@ -1,14 +1,13 @@
 /** Processes that are stopped or killed, and clocks that jump or stop, on each store. */
 import assert from 'node:assert/strict';
 import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { after, describe, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { assertTaken, eventually, takeWhenFree, thief } from '../../../src/testing/fixture.js';
 import { connectStore } from '../../support/connect.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import { sharedMemcached, sharedRedis, startRedis } from '../../support/servers.js';
-import { ended, startWorker } from '../../support/workers.js';
+import { ended, nextMessage, startWorker } from '../../support/workers.js';
 
 const directory = temporaryDirectory();
 
@@ -36,17 +35,6 @@ function start(test: TestContext, program: string, ...args: string[]): ChildProc
   return worker;
 }
 
-/** The next message of a worker. Fails if the worker has ended. */
-async function told<T>(worker: ChildProcess): Promise<T> {
-  assert.ok(worker.connected, 'the worker has ended');
-  const failed = once(worker, 'exit').then(([code, signal]) => {
-    throw new Error(`The worker ended with ${code ?? signal}, and told nothing`);
-  });
-  failed.catch(() => {});
-  const [message] = await Promise.race([once(worker, 'message'), failed]);
-  return message;
-}
-
 for (const { kind, open, fence = false } of stores) {
   describe(`${kind}: stopped and killed processes`, { concurrency: true }, async () => {
     const url = await open();
@@ -56,12 +44,12 @@ for (const { kind, open, fence = false } of stores) {
     test('a process that was stopped for longer than its ttl knows at once that its lease is lost, and frees no other lock', async (t) => {
       const name = `sleeper ${process.pid}`;
       const worker = start(t, 'sleeper', url, name, `${ttl}`);
-      assert.equal(await told(worker), 'held');
+      assert.equal(await nextMessage(worker), 'held');
       worker.kill('SIGSTOP');
       const stopped = performance.now();
       await takeWhenFree(store, name, thief);
       await eventually('the ttl has passed', () => performance.now() - stopped > ttl + 200);
-      const answer = told(worker);
+      const answer = nextMessage(worker);
       worker.kill('SIGCONT');
       assert.deepEqual(await answer, { held: false, remaining: 0, aborted: true, released: false });
       assert.equal(await ended(worker), 0);
@@ -72,7 +60,7 @@ for (const { kind, open, fence = false } of stores) {
     test('after a process was killed, the next one gets the lock after the ttl, with a higher fence', async (t) => {
       const name = `killed ${process.pid}`;
       const holder = start(t, 'holder', url, name, `${ttl}`);
-      const last = await told<{ fence?: number }>(holder);
+      const last = await nextMessage<{ fence?: number }>(holder);
       holder.kill('SIGKILL');
       await takeWhenFree(store, name, thief, (next) => {
         if (next.granted) assert.equal(Number(next.fence) > Number(last.fence), fence);
@@ -94,7 +82,7 @@ for (const { kind, open, fence = false } of stores) {
           `${ttl}`,
           event,
         );
-        const answer = await told<Record<string, unknown>>(worker);
+        const answer = await nextMessage<Record<string, unknown>>(worker);
         assert.equal(await ended(worker), 0);
         const { heldAtOnce, taken, heldWhenTaken, isReported, renewedHeld, released } = answer;
         const shown = JSON.stringify(answer);

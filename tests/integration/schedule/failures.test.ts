@@ -1,13 +1,12 @@
 /** Three processes schedule an import. Whatever fails, it completes once, and never runs twice at the same time. */
 import assert from 'node:assert/strict';
 import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { describe, test } from 'node:test';
 import { Client } from 'pg';
 import { eventually } from '../../../src/testing/fixture.js';
 import { startPostgres } from '../../support/servers/postgres.js';
 import { type OwnServer, startMemcached, startRedis } from '../../support/servers.js';
-import { ended, startWorker } from '../../support/workers.js';
+import { ended, nextMessage, startWorker } from '../../support/workers.js';
 
 type Server = OwnServer & { url: string };
 
@@ -25,7 +24,7 @@ class Fleet {
   async add(): Promise<ChildProcess> {
     const worker = startWorker(new URL('workers/server.ts', import.meta.url), this.server.url);
     this.workers.add(worker);
-    await once(worker, 'message');
+    await nextMessage(worker);
     return worker.on('message', (report: { name: string; what: string; at: number }) => {
       if (report.name !== this.#job.name) return;
       this.log.push({ ...report, worker });

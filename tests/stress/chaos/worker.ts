@@ -38,7 +38,7 @@ export type Message = 'stop' | 'gauges';
 const orders = JSON.parse(process.argv[2] ?? '') as Orders;
 const { ttl } = orders;
 const journal = new Journal(orders.journal);
-const { store: opened, close } = await connectStore(orders.url, orders.timeout);
+const { store: opened } = await connectStore(orders.url, orders.timeout);
 const store = altered(opened, { timeout: orders.timeout });
 
 /** The leases of this process, by the names that events have for them. */
@@ -142,6 +142,5 @@ process.on('message', (message: Message) => {
   else running = false;
 });
 await Promise.all(Array.from({ length: orders.contenders }, contend));
-await close();
-// A client that gets a late request in the background may connect again, and stay open.
+// Closing the client is no part of the run. It fails in mysql2 if a fault has left a connection half open.
 process.exit();

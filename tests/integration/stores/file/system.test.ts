@@ -1,6 +1,5 @@
 /** FileStore when the system fails: a full disk, no more file watches, and files that a power failure has destroyed. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { readdir, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -10,7 +9,7 @@ import { execa } from 'execa';
 import { assertTaken, thief } from '../../../../src/testing/fixture.js';
 import { temporaryDirectory } from '../../../support/servers/directories.js';
 import { withWallClock } from '../../../support/wall-clock.js';
-import { forkWorker } from '../../../support/workers.js';
+import { forkWorker, nextMessage } from '../../../support/workers.js';
 import { assertEven, runAll, startTaker } from '../shared/turn-taker.js';
 
 const directory = temporaryDirectory();
@@ -42,7 +41,7 @@ test('file: on a full disk, the holder keeps the lock while others wait, and can
   const options = await inNamespaces(t, `mount -t tmpfs -o size=256k none '${place}'`);
   if (!options) return;
   const file = new URL('./workers/full-disk.ts', import.meta.url);
-  const [told] = await once(forkWorker(file, [place], options), 'message');
+  const told = await nextMessage(forkWorker(file, [place], options));
   assert.deepEqual(told, { released: true, served: true });
 });
 

@@ -1,7 +1,6 @@
 /** PostgresStore behind PgBouncer, which may use another connection for each transaction. */
 
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { acquire } from 'dlock-js';
 import { PostgresStore, schema } from 'dlock-js/postgres';
@@ -10,7 +9,7 @@ import postgres from 'postgres';
 import { thief } from '../../../../src/testing/fixture.js';
 import { startPgBouncer } from '../../../support/servers/pgbouncer.js';
 import { startPostgres } from '../../../support/servers/postgres.js';
-import { ended, startWorker } from '../../../support/workers.js';
+import { ended, nextMessage, startWorker } from '../../../support/workers.js';
 import { assertWakes } from '../shared/client-cases.js';
 import { assertEven, runAll, startTaker } from '../shared/turn-taker.js';
 
@@ -49,8 +48,8 @@ describe('postgres behind PgBouncer, in transaction mode', () => {
   }, async () => {
     const worker = new URL('./workers/crowd.ts', import.meta.url);
     const crowds = Array.from({ length: 4 }, () => startWorker(worker, bouncer.url, 'crowd', '25'));
-    await Promise.all(crowds.map((crowd) => once(crowd, 'message')));
-    const told = crowds.map(async (crowd) => (await once(crowd, 'message'))[0] as Section[]);
+    await Promise.all(crowds.map(nextMessage));
+    const told = crowds.map(nextMessage<Section[]>);
     for (const crowd of crowds) crowd.send('begin');
     const sections = (await Promise.all(told)).flat().sort((a, b) => a.fence - b.fence);
     assert.deepEqual(await Promise.all(crowds.map(ended)), [0, 0, 0, 0]);

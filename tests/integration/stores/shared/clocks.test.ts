@@ -1,9 +1,8 @@
 /** Servers whose clocks differ by minutes run an hourly import, one after another. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { test } from 'node:test';
 import { sharedMemcached, sharedRedis } from '../../../support/servers.js';
-import { ended, startWorker } from '../../../support/workers.js';
+import { ended, nextMessage, startWorker } from '../../../support/workers.js';
 
 const minutes = 60_000;
 
@@ -11,7 +10,7 @@ const minutes = 60_000;
 async function strike(url: string, ahead: number, name: string, way: string): Promise<string> {
   const file = new URL('./workers/late-server.ts', import.meta.url);
   const worker = startWorker(file, url, `${ahead}`, name, way);
-  const [told] = await once(worker, 'message');
+  const told = await nextMessage(worker);
   assert.equal(await ended(worker), 0);
   return told;
 }

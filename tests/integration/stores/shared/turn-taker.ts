@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import type { LockStore } from 'dlock-js';
 import { reservationTtl } from '../../../../src/stores/shared/queue-policy.js';
 import { altered, eventually } from '../../../../src/testing/fixture.js';
-import { forkWorker } from '../../../support/workers.js';
+import { forkWorker, nextMessage } from '../../../support/workers.js';
 
 const file = new URL('./workers/turn-taker.ts', import.meta.url);
 
@@ -31,7 +31,7 @@ export async function startTaker(
 ) {
   const args = [client, url, name, `${work}`, `${duration}`, `${limit}`];
   const child = forkWorker(file, args, options);
-  await once(child, 'message');
+  await nextMessage(child);
   let hasEnough = false;
   const outcome = new Promise<Outcome>((resolve, reject) => {
     child.on('message', (told) => {

@@ -1,4 +1,7 @@
-/** PostgresStore after a failover, after its server has vanished, and while all connections are busy. */
+/**
+ * PostgresStore after a failover, after its server has vanished, and while all connections are busy. This file runs
+ * alone: with the options from the manual, a client ends any connection that has been silent for three seconds.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';

@@ -1,4 +1,7 @@
-/** A few seconds of chaos on each store. `npm run stress chaos` runs for longer. */
+/**
+ * A few seconds of chaos on each store. `npm run stress chaos` runs for longer. This file runs alone, since its sixteen
+ * workers and their servers would starve other tests, and need answers within a second themselves.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-/** Shows that each invariant of the weather test can fail. */
+/** Shows that each invariant of the weather test can fail. It runs alone, since it starts a server for each mutant. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { live } from './life.js';
