@@ -13,6 +13,7 @@ import type { Message } from './measure-process.js';
 import { measures } from './measures/index.js';
 import { type Result, type Run, report, section } from './report.js';
 import { startServers } from './servers.js';
+import { buildRelease } from './versions.js';
 
 /** A measure that takes longer than this many minutes is ended. */
 const patience = 6;
@@ -38,6 +39,7 @@ const earlier: Run = args.includes('--resume')
 const results = { ...earlier.results };
 const part = { start: new Date().toISOString(), load: loadavg()[1] ?? 0 };
 
+buildRelease();
 const { addresses, stop } = await startServers();
 const running: Promise<void>[] = [];
 for (const [name, { inBackground }] of Object.entries(measures)) {

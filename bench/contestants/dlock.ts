@@ -1,5 +1,6 @@
 /** This library, as built, on each of its stores. */
-import { acquire, type LockStore, locked, tryAcquire } from 'dlock-js';
+import type { LockStore } from 'dlock-js';
+import { type Version, versions } from '../versions.js';
 import {
   openDynamodb,
   openIoredis,
@@ -19,60 +20,53 @@ import {
 
 const settings = 'all defaults (ttl 30 s, renewed)';
 
-/** Where all contestants hold a lock at the same time, that of ioredis must not be that of node-redis. */
-const prefix = 'dlock-ioredis:';
-
+/** One contestant for each version. */
 function dlock(
   client: string,
   server: Contestant['server'],
-  openStore: (addresses: Addresses) => Promise<LockStore>,
+  openStore: (load: Version['load'], addresses: Addresses) => Promise<LockStore>,
   more: Partial<Contestant> = {},
-): Contestant {
-  return {
-    name: `dlock-js, ${client}`,
+): Contestant[] {
+  return versions.map(({ name, load }) => ({
+    name: `${name}, ${client}`,
     packages: [client],
     server,
     bare: `bare ${client}`,
     settings,
     lacks: {},
     key: (name) => `dlock:${name}`,
-    open: async (addresses) => session(await openStore(addresses)),
+    open: async (addresses) => session(await load('index'), await openStore(load, addresses)),
     ...more,
-  };
+  }));
 }
 
 /** The stores are imported half-way: a worker needs only one. */
 export const dlocks: readonly Contestant[] = [
-  dlock('redis', 'redis', async ({ redis }) => {
-    const { RedisStore } = await import('dlock-js/redis');
+  dlock('redis', 'redis', async (load, { redis }) => {
+    const { RedisStore } = await load('redis');
     return new RedisStore(await openNodeRedis(redis));
   }),
-  dlock(
-    'ioredis',
-    'redis',
-    async ({ redis }) => {
-      const { IoredisStore } = await import('dlock-js/ioredis');
-      return new IoredisStore(await openIoredis(redis), { prefix });
-    },
-    { settings: `${settings}; a prefix of its own`, key: (name) => `${prefix}${name}` },
-  ),
-  dlock('memcache-client', 'memcached', async ({ memcached }) => {
-    const { MemcacheStore } = await import('dlock-js/memcache');
+  dlock('ioredis', 'redis', async (load, { redis }) => {
+    const { IoredisStore } = await load('ioredis');
+    return new IoredisStore(await openIoredis(redis));
+  }),
+  dlock('memcache-client', 'memcached', async (load, { memcached }) => {
+    const { MemcacheStore } = await load('memcache');
     return new MemcacheStore(await openMemcached(memcached));
   }),
-  dlock('pg', 'postgres', async ({ postgres, poolSize }) => {
-    const { PostgresStore } = await import('dlock-js/postgres');
+  dlock('pg', 'postgres', async (load, { postgres, poolSize }) => {
+    const { PostgresStore } = await load('postgres');
     return new PostgresStore(await openPg(postgres, poolSize));
   }),
-  dlock('mysql2', 'mysql', async ({ mysql, poolSize }) => {
-    const { MysqlStore } = await import('dlock-js/mysql');
+  dlock('mysql2', 'mysql', async (load, { mysql, poolSize }) => {
+    const { MysqlStore } = await load('mysql');
     return new MysqlStore(await openMysql(mysql, poolSize));
   }),
   dlock(
     'etcd',
     'etcd',
-    async ({ etcd }) => {
-      const { EtcdStore } = await import('dlock-js/etcd');
+    async (load, { etcd }) => {
+      const { EtcdStore } = await load('etcd');
       return new EtcdStore(`http://127.0.0.1:${etcd}`);
     },
     { packages: [] },
@@ -80,8 +74,8 @@ export const dlocks: readonly Contestant[] = [
   dlock(
     'files',
     'file',
-    async ({ directory }) => {
-      const { FileStore } = await import('dlock-js/file');
+    async (load, { directory }) => {
+      const { FileStore } = await load('file');
       return new FileStore(directory);
     },
     { packages: [] },
@@ -89,37 +83,37 @@ export const dlocks: readonly Contestant[] = [
   dlock(
     'memory',
     'none',
-    async () => {
-      const { MemoryStore } = await import('dlock-js/memory');
+    async (load) => {
+      const { MemoryStore } = await load('memory');
       return new MemoryStore();
     },
     { packages: [], bare: 'async-mutex', lacks: { processes: oneProcess, telling: oneProcess } },
   ),
-];
+].flat();
 
 /** These take part only in the measures of load. DynamoDB is dynalite, which says little about the service's speed. */
 export const documentStores: readonly Contestant[] = [
-  dlock('mongodb', 'mongodb', async ({ mongodb }) => {
-    const { MongoStore } = await import('dlock-js/mongodb');
+  dlock('mongodb', 'mongodb', async (load, { mongodb }) => {
+    const { MongoStore } = await load('mongodb');
     return new MongoStore((await openMongodb(mongodb)).db().collection('dlock_locks'));
   }),
   dlock(
     'DynamoDB',
     'dynamodb',
-    async ({ dynamodb }) => {
-      const { DynamoStore } = await import('dlock-js/dynamodb');
+    async (load, { dynamodb }) => {
+      const { DynamoStore } = await load('dynamodb');
       return new DynamoStore(await openDynamodb(dynamodb));
     },
     { packages: ['dynalite'] },
   ),
-];
+].flat();
 
-function opened(client: string, server: Server, urlOf: (port: number) => string): Contestant {
-  const open = async (addresses: Addresses) => {
-    const { openStore } = await import('dlock-js/open');
+function opened(client: string, server: Server, urlOf: (port: number) => string): Contestant[] {
+  const open = async (load: Version['load'], addresses: Addresses) => {
+    const { openStore } = await load('open');
     return openStore(urlOf(addresses[server]));
   };
-  return dlock(client, server, open, { name: `dlock-js, openStore, ${client}` });
+  return dlock(`openStore, ${client}`, server, open, { packages: [client] });
 }
 
 /** Stores whose clients Dlock creates and configures. These take part only in the measures of capacity. */
@@ -127,9 +121,10 @@ export const openedStores: readonly Contestant[] = [
   opened('redis', 'redis', (port) => `redis://127.0.0.1:${port}`),
   opened('pg', 'postgres', (port) => `postgres://postgres@127.0.0.1:${port}/postgres`),
   opened('mysql2', 'mysql', (port) => `mysql://root@127.0.0.1:${port}/dlock_bench`),
-];
+].flat();
 
-function session(store: LockStore): Session {
+function session(core: typeof import('dlock-js'), store: LockStore): Session {
+  const { acquire, locked, tryAcquire } = core;
   return {
     async cycle(name) {
       const lease = await tryAcquire(store, name);

@@ -17,7 +17,7 @@ const life = 1_000;
 const rounds = 3;
 /** For how long the servers stay frozen. */
 const frozen = 6_500;
-const name = 'loss';
+const lockOf = ({ name }: Contestant) => `loss-${name.replace(/\W+/g, '-')}`;
 
 export const measure: Measure = {
   tasks: { take, told },
@@ -52,7 +52,7 @@ async function freeze(here: readonly Contestant[], { addresses }: Bench) {
   const answers = new Map<Contestant, number | string>();
   const ask = async <Answer>(contestant: Contestant, task: string) => {
     const worker = workers.get(contestant) as Worker;
-    return worker.ask<Answer>(task).catch((error: Error) => {
+    return worker.ask<Answer>(task, lockOf(contestant)).catch((error: Error) => {
       answers.set(contestant, error.message);
     });
   };
@@ -80,7 +80,7 @@ async function endsOf(here: readonly Contestant[], { redis, memcached }: Address
   const client = await openNodeRedis(redis);
   // Memcached first: to ask it takes a while, in which Redis would go on renewing.
   for (const contestant of here.toSorted((a, b) => a.server.localeCompare(b.server))) {
-    const key = contestant.key(name);
+    const key = contestant.key(lockOf(contestant));
     if (contestant.server === 'redis') {
       const end = await client.pExpireTime(key);
       ends.set(contestant, end > 0 ? end : undefined);
@@ -117,7 +117,7 @@ async function endInMemcached(port: number, key: string): Promise<number | undef
 
 let toldAt: number | undefined;
 
-async function take(session: Session): Promise<void> {
+async function take(session: Session, name: string): Promise<void> {
   await session.hold(name, life, () => {
     toldAt ??= performance.timeOrigin + performance.now();
   });
