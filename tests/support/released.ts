@@ -23,6 +23,7 @@ export const releases = {
     commit: 'e746265',
     stores: ['file/index.ts', 'memcache/index.ts', 'redis/index.ts'],
   },
+  '1.0.0': { commit: '0c1a324', stores: ['file/index.ts', 'memcache/index.ts', 'redis/index.ts'] },
 };
 
 /** Undefined if the git history does not contain it. */
