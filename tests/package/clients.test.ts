@@ -42,7 +42,7 @@ test('importing the package loads no client, and no other package except croner 
     loaded.filter((url) => foreign.test(url)),
     [],
   );
-  for (const { types: _, default: file } of targets()) {
+  for (const file of targets()) {
     const path = file.replace('./', '/node_modules/dlock-js/');
     assert.ok(
       loaded.some((url) => url.endsWith(path)),
@@ -60,7 +60,8 @@ const files = ['subpaths.mts', 'subpaths.cts', 'copies.ts', 'clients.ts'];
 
 /** @param extension of the declarations that the compiler must have read. */
 function assertRead(read: readonly string[], extension: string) {
-  for (const { types } of targets().filter(({ types }) => types.endsWith(extension))) {
+  const declarations = targets().map((file) => file.replace(/\.(c?)js$/, '.d.$1ts'));
+  for (const types of declarations.filter((file) => file.endsWith(extension))) {
     const path = types.replace('./', '/node_modules/dlock-js/');
     assert.ok(
       read.some((file) => file.endsWith(path)),
@@ -121,7 +122,7 @@ describe('TypeScript', { concurrency: 2 }, () => {
 });
 
 /** The built files that package.json names for a subpath, for `import` and for `require`. */
-function targets(): { types: string; default: string }[] {
+function targets(): string[] {
   const modules = Object.values(manifest.exports).filter((target) => typeof target === 'object');
   return modules.flatMap((conditions) => Object.values(conditions)) as never;
 }

@@ -62,18 +62,6 @@ test('no version of a peer blocks an installation', () => {
     assert.ok(range.endsWith(' || *'), peer);
 });
 
-test('every subpath has an entry for import and for require, each with its own types first', () => {
-  for (const entry of entries) {
-    const subpath = entry === 'index' ? '.' : `./${entry}`;
-    const spelled = JSON.stringify(manifest.exports[subpath]);
-    const wanted = {
-      import: { types: `./dist/${entry}.d.ts`, default: `./dist/${entry}.js` },
-      require: { types: `./dist/${entry}.d.cts`, default: `./dist/${entry}.cjs` },
-    };
-    assert.equal(spelled, JSON.stringify(wanted), `exports of ${subpath}`);
-  }
-});
-
 /** Files that several modules share. There should be few, since each takes time when a program starts. */
 const shared = built.filter((file) => /^chunk-.*\.c?js$/.test(file));
 

@@ -35,7 +35,7 @@ test('every path in the map of CONTRIBUTING.md exists', () => {
 
 test('package.json, tsconfig.json and the README have the subpaths of subpaths.json', () => {
   const listed = Object.keys(subpaths);
-  const { exports, typesVersions } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   assert.deepEqual(
     exports,
     Object.fromEntries([
@@ -43,11 +43,6 @@ test('package.json, tsconfig.json and the README have the subpaths of subpaths.j
       ['./package.json', './package.json'],
     ]),
   );
-  // For TypeScript programs whose `moduleResolution` does not read `exports`.
-  const types = listed
-    .slice(1)
-    .map((subpath) => [subpath.slice(2), [`./dist/${subpath.slice(2)}.d.cts`]]);
-  assert.deepEqual(typesVersions, { '*': Object.fromEntries(types) });
   const { compilerOptions } = JSON.parse(readFileSync(join(root, 'tsconfig.json'), 'utf8'));
   const paths = Object.entries(subpaths).map(([subpath, path]) => [
     subpath.replace('.', 'dlock-js'),
@@ -68,10 +63,7 @@ test('the conformance suite exports only its function, not the helpers of its ca
 });
 
 function conditionsOf(file: string) {
-  return {
-    import: { types: `./dist/${file}.d.ts`, default: `./dist/${file}.js` },
-    require: { types: `./dist/${file}.d.cts`, default: `./dist/${file}.cjs` },
-  };
+  return { import: `./dist/${file}.js`, require: `./dist/${file}.cjs` };
 }
 
 test('each source file begins with a comment about its purpose, and has no default export', () => {
