@@ -5,6 +5,7 @@
  */
 import manifest from '../../package.json' with { type: 'json' };
 import { exitCodes } from './exit-status.js';
+import { hideStderr } from './output/mute.js';
 
 const [required = ''] = /\d+\.\d+/.exec(manifest.engines.node) ?? [];
 
@@ -13,6 +14,7 @@ if (isOlder(process.versions.node, required)) {
   process.stderr.write(`dlock: Node.js ${required} or later is needed; ${found}\n`);
   process.exitCode = exitCodes.internalError;
 } else {
+  hideStderr();
   void import('./main.js');
 }
 

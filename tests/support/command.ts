@@ -14,18 +14,22 @@ import { eventually } from '../../src/testing/fixture.js';
 export const root = fileURLToPath(new URL('../../', import.meta.url));
 /** A temporary directory, deleted after the tests. */
 export let home: string;
-/** The path of the command. */
+/** The path of the command, as one file that tests may copy. */
 export let cli: string;
+/** The entry point of the package, which loads `cli`. */
+export let entryPoint: string;
 
 before(async () => {
   home = await mkdtemp(join(tmpdir(), 'dlock-cli-'));
   await writeFile(join(home, 'package.json'), '{"type":"module"}');
   await symlink(join(root, 'node_modules'), join(home, 'node_modules'));
-  cli = join(home, 'tests/command/cli.js');
+  const outdir = join(home, 'tests/command');
+  [cli, entryPoint] = [join(outdir, 'main.js'), join(outdir, 'start.js')];
   await build({
     ...common,
-    entryPoints: [join(root, 'src/cli/main.ts')],
-    outfile: cli,
+    entryPoints: [join(root, 'src/cli/main.ts'), join(root, 'src/cli/start.ts')],
+    outdir,
+    external: ['./main.js'],
     packages: 'external',
   });
   await symlink(join(root, 'tests/node_modules'), join(home, 'tests/node_modules'));

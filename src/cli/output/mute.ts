@@ -1,17 +1,28 @@
-/** Keeps the clients of stores away from stdout and stderr. */
+/**
+ * Keeps other code from opening `process.stdout` and `process.stderr`. Node.js would make a pipe non-blocking, for the
+ * command and all others that write to it.
+ */
 import { Console } from 'node:console';
 import { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
 
+const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
+
 /**
- * Discards what clients print. Some log warnings to the console, but stdout belongs to the command. Also keeps them
- * from opening `process.stdout` and `process.stderr`: Node.js would make a pipe non-blocking, for the command and
- * all others that write to it. At a terminal, stderr stays, since it tells the terminal's width.
+ * Must be called before the command is loaded, since Node.js 24 opens stderr when `node:util` is imported. At a
+ * terminal, stderr stays, since it tells the terminal's width.
  */
+export function hideStderr(): void {
+  if (!isatty(2)) hide('stderr');
+}
+
+/** Discards what clients print. Some log warnings to the console, but stdout belongs to the command. */
 export function muteClients(): void {
-  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
   globalThis.console = new Console(nowhere);
-  for (const stream of isatty(2) ? ['stdout'] : ['stdout', 'stderr']) {
-    Reflect.defineProperty(process, stream, { value: nowhere, configurable: true });
-  }
+  hide('stdout');
+  hideStderr();
+}
+
+function hide(stream: 'stdout' | 'stderr'): void {
+  Reflect.defineProperty(process, stream, { value: nowhere, configurable: true });
 }

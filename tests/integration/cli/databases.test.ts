@@ -6,7 +6,7 @@ import { userInfo } from 'node:os';
 import { describe, test } from 'node:test';
 import { Client } from 'pg';
 import { eventually } from '../../../src/testing/fixture.js';
-import { assertLine, dlock, fresh, home, running } from '../../support/command.js';
+import { assertLine, dlock, entryPoint, fresh, home, running } from '../../support/command.js';
 import { openDatabase } from '../../support/mysql.js';
 import { sharedPostgres, startPostgres } from '../../support/servers/postgres.js';
 import { sharedMysql } from '../../support/servers.js';
@@ -106,6 +106,7 @@ test('reading a password from .pgpass does not make stderr non-blocking', {
   const waiting = dlock(['-v', '--wait', '5m', ...ran], {
     store: server.url.replace('postgres@', 'worker@'),
     env: { PGPASSFILE: passwords },
+    program: entryPoint,
   });
   let said = '';
   waiting.stderr?.on('data', (data) => {
