@@ -10,6 +10,7 @@ const runs: Record<string, string> = {
   crashes: 'chaos/crashes.ts',
   weather: 'weather/main.ts',
   scale: 'scale/main.ts',
+  crowds: 'scale/crowds.ts',
 };
 
 const [name = '', ...args] = process.argv.slice(2);
