@@ -4,7 +4,7 @@ import { type AuditTerms, audit } from './audit.js';
 import { DueRun } from './due-run.js';
 import type { Plan } from './plan.js';
 import { hasSucceeded, shortestRetain } from './records.js';
-import { handOn, isHandedOn } from './reload.js';
+import { handOn, isHandedOn, takeBack } from './reload.js';
 import { tolerance } from './witness.js';
 
 export class Agenda {
@@ -78,7 +78,8 @@ export class Agenda {
     const run = this.latest();
     // With `catchUp: 0`, a run that is interrupted is not resumed.
     const isOver = run?.state === 'ended' || (run?.state === 'running' && this.#plan.catchUp === 0);
-    if (run?.part === 'due' && !isOver) handOn(this.#plan, run.slot.time);
+    if (isOver) takeBack(this.#plan, run.slot.time);
+    else if (run?.part === 'due') handOn(this.#plan, run.slot.time);
     handOn(this.#plan, this.next);
   }
 

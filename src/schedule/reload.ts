@@ -18,6 +18,10 @@ export function handOn({ store, name, terms }: Plan, time: number): void {
   void idlePause(terms.ttl).then(() => runs.delete(`${time} ${name}`));
 }
 
+export function takeBack({ store, name }: Plan, time: number): void {
+  handedOn.get(store)?.delete(`${time} ${name}`);
+}
+
 export function isHandedOn({ store, name }: Plan, time: number): boolean {
   return handedOn.get(store)?.has(`${time} ${name}`) ?? false;
 }

@@ -158,6 +158,37 @@ for (const [title, stopAt, catchUp] of [
   });
 }
 
+test('a second reload does not retry a run that has failed after the first', async () => {
+  const store = connect();
+  let job = server(failing, { store });
+  for (const time of [-500, 9_500]) {
+    await until(time);
+    await clock.passing(job.stop());
+    job = server(failing, { store });
+  }
+  await until(5 * minute);
+  assert.deepEqual(times(), ['05:00:00']);
+});
+
+test('with wait: 0, a server that has left a run never takes the lock that another one needs for it', async () => {
+  const near = connect();
+  const asked: string[] = [];
+  const store: LockStore = {
+    ...near,
+    acquire(name, ...rest) {
+      asked.push(name);
+      return near.acquire(name, ...rest);
+    },
+  };
+  server(working(1.5 * hour), { wait: 0 });
+  server(undefined, { store, wait: 0 });
+  await until(hour + 1_000);
+  assert.ok(asked.splice(0).includes('import'));
+  await until(1.9 * hour);
+  assert.ok(!asked.includes('import'));
+  assert.deepEqual(times(), ['05:00:00', '06:00:00']);
+});
+
 test('with wait: 0, a job that is reloaded waits for the lock that the old one is giving back', async () => {
   const near = connect();
   const store: LockStore = {
