@@ -23,13 +23,13 @@ export interface CommandClient {
 }
 
 /**
- * KEYS: lock, holders. ARGV: the holder's token, the new token.
+ * KEYS: lock, and holders or, for an exclusive holder, lock again. ARGV: the holder's token, the new token.
  *
  * Its first write is PEXPIRE, which needs no memory. A Redis that is full refuses only the first write of a script.
  */
 const replaceScript = `
 local held, life = redis.call('GET', KEYS[1]), redis.call('PTTL', KEYS[1])
-local ends = held == '>shared' and redis.call('ZSCORE', KEYS[2], ARGV[1])
+local ends = held == '>shared' and KEYS[2] ~= KEYS[1] and redis.call('ZSCORE', KEYS[2], ARGV[1])
 if life < 0 or (held ~= ARGV[1] and not ends) then return 0 end
 life = string.format('%.0f', life + 1)
 redis.call('PEXPIRE', KEYS[1], life)

@@ -78,7 +78,7 @@ end`;
  *
  * `settle` sets the lock's key to expire with the last holder, or deletes it if there is none. `joins` adds a holder
  * for `life` milliseconds. The lock is written before the new holder: if the script fails in between, no holder is left
- * whose lock others could take.
+ * whose lock others could take. If the lock's key was deleted or evicted, the earlier holders have lost it, and are removed.
  *
  * If `lock` is `>shared` but `holders` is empty, the lock has holders that this script cannot see, and it must not
  * take, change or delete the lock. This happens if one process sets a prefix in its client, and another one sets the
@@ -93,6 +93,7 @@ local function count()
   return count()
 end
 local function settle(joins, life)
+  if joins and call('GET', lock) ~= '>shared' and call('ZCARD', holders) > 0 then call('DEL', holders) end
   local ends = tonumber(call('ZRANGE', holders, -1, -1, 'WITHSCORES')[2] or 0)
   if joins then ends = math.max(ends, now + life) end
   if ends <= now then return call('DEL', lock) end

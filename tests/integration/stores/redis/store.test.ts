@@ -184,6 +184,17 @@ describe('redis: keys and requests', () => {
   });
 });
 
+test('redis: the holders of a shared lock whose key was deleted do not get it back', async () => {
+  await using server = await startRedis();
+  await using client = await connect({ url: server.url });
+  const store = new RedisStore(client);
+  const earlier = await acquire(store, 'deleted', { limit: 2 });
+  await client.del('dlock:deleted');
+  await using later = await acquire(new RedisStore(client), 'deleted', { limit: 2 });
+  await assert.rejects(earlier.extend(), LeaseLostError);
+  await later.extend();
+});
+
 describe('redis: fences', () => {
   const store = new RedisStore(raw);
   const fenceKey = '\0dlock:fenced';
