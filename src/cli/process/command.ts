@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';
+import { groupOf } from './list.js';
 import { markVariable, ProcessTree } from './tree.js';
 
 /** The command could not be started. */
@@ -48,6 +49,12 @@ export class Command {
       this.#tree = new ProcessTree({ pid, isRunning: () => this.#isRunning() }, mark);
     }
     this.ended = endOf(this.#process, command);
+  }
+
+  /** Whether the command has made a process group of its own, as GNU `timeout` does. */
+  hasLeftGroup(): boolean {
+    const group = this.pid === undefined ? undefined : groupOf(this.pid);
+    return group !== undefined && group !== groupOf(process.pid);
   }
 
   /** Sends a signal to the command, but not to the processes that it started. */

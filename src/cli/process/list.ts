@@ -35,9 +35,20 @@ export function startOf(pid: number): string | undefined {
   return parseStat(pid, read(`/proc/${pid}/stat`))[0]?.started;
 }
 
+/** The id of the group of a process. Undefined if the system does not tell it. */
+export function groupOf(pid: number): string | undefined {
+  if (process.platform === 'linux') return fieldsOf(read(`/proc/${pid}/stat`))[2];
+  const { stdout } = spawnSync('ps', ['-o', 'pgid=', '-p', `${pid}`], { encoding: 'utf8' });
+  return stdout?.trim() || undefined;
+}
+
 /** The program's name stands in parentheses and may contain any character, so the fields are read from behind it. */
+function fieldsOf(stat: string): string[] {
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+}
+
 function parseStat(pid: number, stat: string): Process[] {
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const fields = fieldsOf(stat);
   const [state, parent, started] = [fields[0], fields[1], fields[19]];
   if (!state || !parent || !started || /[ZX]/.test(state)) return [];
   return [{ pid, parent: Number(parent), started }];

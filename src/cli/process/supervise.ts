@@ -27,14 +27,20 @@ export async function supervise(
   const { name, ttl, grace, maxHold } = settings;
   const { fence } = 'of' in lease ? lease.of(name) : lease;
   const mark = randomUUID();
-  const probe = new GroupSignalProbe();
   const watchdog = new Watchdog(name, mark, ({ message }) =>
     reporter.tell('info', `if dlock is killed, the command will keep running (${message})`),
   );
   const guarded = guard(lease, ttl, grace, maxHold, (...times) => watchdog.setDeadline(...times));
+  // Right before the command, since a signal to the group in between never reaches the command.
+  const probe = new GroupSignalProbe();
   try {
     const command = new Command(settings, fence, mark);
-    signals.on('signal', (signal) => void forward(signal, command, probe, reporter));
+    const forwarded = forwardSignals(signals, command, probe, reporter);
+    const stop = () => {
+      const timeLeft = guarded.grace();
+      watchdog.setDeadline(timeLeft, timeLeft);
+      return command.stop(timeLeft, (warning) => reporter.tell('error', warning));
+    };
     if (command.pid) {
       watchdog.watch(command.pid);
       reporter.tell('detail', `the command runs as process ${command.pid}`);
@@ -45,12 +51,12 @@ export async function supervise(
     ]);
     if ('danger' in first) {
       const status = reportDanger(first.danger, settings, reporter);
-      const timeLeft = guarded.grace();
-      watchdog.setDeadline(timeLeft, timeLeft);
-      await command.stop(timeLeft, (warning) => reporter.tell('error', warning));
+      await stop();
       return status;
     }
     reporter.tell('detail', `the command ended with ${first.status}`);
+    // A shell dies of the signal, and does not pass it on. Its child would go on working without the lock.
+    if (signals.isStopped && forwarded.has(first.status)) await stop();
     return first.status;
   } finally {
     guarded.cancel();
@@ -59,20 +65,26 @@ export async function supervise(
   }
 }
 
-/** Passes a signal on to the command, unless the command got it too. */
-async function forward(
-  signal: NodeJS.Signals,
+/** Passes each signal on to the command, unless the command got it too. Returns the growing set of these signals. */
+function forwardSignals(
+  signals: Signals,
   command: Command,
   probe: GroupSignalProbe,
   reporter: Reporter,
-): Promise<void> {
-  const groupGotIt = await probe.received(signal);
-  if (groupGotIt === undefined) return;
-  reporter.tell(
-    'detail',
-    groupGotIt ? `${signal} reached the command too` : `passing ${signal} on to the command`,
-  );
-  if (!groupGotIt) command.signal(signal);
+): ReadonlySet<ExitStatus> {
+  const forwarded = new Set<NodeJS.Signals>();
+  signals.on('signal', async (signal) => {
+    const groupGotIt = await probe.received(signal);
+    if (groupGotIt === undefined) return;
+    if (groupGotIt && !command.hasLeftGroup()) {
+      reporter.tell('detail', `${signal} reached the command too`);
+      return;
+    }
+    reporter.tell('detail', `passing ${signal} on to the command`);
+    forwarded.add(signal);
+    command.signal(signal);
+  });
+  return forwarded;
 }
 
 /** Reports why the command is being stopped, and returns the exit code for that. */

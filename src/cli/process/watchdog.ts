@@ -47,6 +47,7 @@ exec 2>/dev/null
 [ /proc/self -ef /proc/$$ ] && proc=/proc || proc=/dev/null
 having() { grep -l "$1" $proc/[0-9]*/"$2" | cut -d/ -f3; }
 stop() { kill -STOP "$1" && for child in $(having "^PPid:.$1$" status); do stop "$child"; done; kill -KILL "$1"; }
+[ -z "$mark" ] || kill -STOP $(having "$mark" environ)
 [ "$pid" = - ] || stop "$pid"
 [ -z "$mark" ] || for round in 1 2 3; do for each in $(having "$mark" environ); do stop "$each"; done; done`;
 

@@ -19,6 +19,7 @@ import {
   listenTo,
   needsLinux,
   running,
+  stubbornScript,
 } from '../../support/command.js';
 import { listenOnFreePort } from '../../support/servers/ports.js';
 
@@ -121,6 +122,20 @@ describe('dlock ends by a signal', { concurrency: 3, skip: needsLinux }, () => {
     assert.equal((await lines(rounds)).length, 1);
   });
 
+  test('Ctrl-C also ends a command that has a process group of its own', async () => {
+    const ready = fresh('ready');
+    const command = ['timeout', '30', 'sh', '-c', `echo > ${ready}; exec sleep 60`];
+    const started = execa(process.execPath, [cli, 'job', '--', ...command], {
+      env: { DLOCK_STORE: fileStore() },
+      detached: true,
+      reject: false,
+    });
+    await eventually('the command runs', async () => (await lines(ready)).length > 0, 60_000);
+    process.kill(-Number(started.pid), 'SIGINT');
+    const { signal, exitCode } = await started;
+    assert.ok(signal === 'SIGINT' || exitCode === 130, `it ended with ${signal ?? exitCode}`);
+  });
+
   test('also if stderr is closed or its disk is full', async () => {
     for (const redirection of ['2>&-', '2>/dev/full']) {
       const script = `exec "$@" -v job -- sh -c 'kill -TERM $$' ${redirection}`;
@@ -176,6 +191,19 @@ describe('signals to dlock alone', { concurrency: 3, skip: needsLinux }, () => {
     started.kill('SIGALRM');
     assert.equal((await started).signal, 'SIGALRM');
     assert.ok(!alive(command));
+  });
+
+  test('if SIGTERM ends a shell, its children end before the lock is released', async () => {
+    const store = fileStore();
+    const { script, ready, survivors } = stubbornScript();
+    const shell = ['sh', '-c', 'sh -c "$1"; echo finished', 'sh', script];
+    const started = dlock(['--grace', '200ms', 'job', '--', ...shell], { store, stdio: 'ignore' });
+    await ready();
+    const next = dlock(['--wait', '1m', 'job', '--', ...survivors], { store });
+    started.kill('SIGTERM');
+    assert.equal((await started).signal, 'SIGTERM');
+    const { exitCode, stdout } = await next;
+    assert.deepEqual([exitCode, stdout], [0, '']);
   });
 
   test('profiling dlock sends no signals to the command', async () => {
