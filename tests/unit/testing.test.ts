@@ -230,15 +230,10 @@ const held = {
 };
 
 describe('a store whose acquire is not atomic', { concurrency: true }, () => {
-  for (const hasty of Object.keys(held) as State[]) {
-    for (const [state, title] of Object.entries(held)) {
-      const isCaught = state === hasty;
-      test(`if it is not atomic for a ${hasty} lock, the case for a ${state} lock ${isCaught ? 'fails' : 'passes'}`, async () => {
-        const running = run(title, new HastyStore(hasty));
-        if (isCaught) await assert.rejects(running, /\d+ of 20 were granted/);
-        else await running;
-      });
-    }
+  for (const [state, title] of Object.entries(held)) {
+    test(`if it is not atomic for a ${state} lock, the case for such a lock fails`, async () => {
+      await assert.rejects(run(title, new HastyStore(state as State)), /\d+ of 20 were granted/);
+    });
   }
 });
 

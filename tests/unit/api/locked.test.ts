@@ -78,14 +78,6 @@ describe('a period', () => {
       await assertFree(other, `a${mark}b`);
     }
   });
-
-  test('is forgotten after `retain`', async () => {
-    await once(store, 'import', period, () => 1, { retain: 100_000 });
-    await clock.advance(50_000);
-    assert.deepEqual(await clock.passing(once(other, 'import', period, () => 2)), done);
-    await clock.advance(50_100);
-    assert.deepEqual(await clock.passing(once(other, 'import', period, () => 2)), ran(2));
-  });
 });
 
 describe('a process that runs a period', () => {

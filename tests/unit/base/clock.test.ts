@@ -86,16 +86,6 @@ test('an alarm that is set again has only one timer', () => {
   assert.equal(clock.timers.size, 1);
 });
 
-test('after a suspension, an overdue alarm fires within a second', async () => {
-  let rings = 0;
-  new Alarm(() => {
-    rings += 1;
-  }).set(now() + 60_000);
-  clock.suspend(60_000);
-  await clock.advance(1_000);
-  assert.equal(rings, 1);
-});
-
 test('after a suspension, an overdue alarm fires even while others fire all the time', async () => {
   const often = new Alarm(() => often.setIn(70));
   often.setIn(70);

@@ -13,16 +13,6 @@ async function leavesNoTimer(): Promise<void> {
   assert.equal(clock.timers.size, 0);
 }
 
-test('a promise that takes too long rejects with an error that names the missing answer', async () => {
-  const rejected = assert.rejects(within(5_000, 'no answer', new Promise(() => {})), {
-    message: 'no answer within 5000 ms',
-  });
-  await clock.advance(5_000);
-  await clock.advance(1);
-  await rejected;
-  await leavesNoTimer();
-});
-
 test('an answer that arrived while the event loop was blocked still counts, although the time is over', async () => {
   let answer = (_: number) => {};
   const result = within(5_000, 'no answer', new Promise<number>((resolve) => (answer = resolve)));

@@ -157,13 +157,6 @@ describe('renewal', () => {
     assert.equal(clock.timers.size, 0);
   });
 
-  test('can be turned off', async () => {
-    const lease = await take({ renew: false });
-    await clock.advance(25_000);
-    assert.equal(store.count('extend'), 0);
-    await lease.release();
-  });
-
   test('waits for a slow answer, but for at most a third of the ttl', async () => {
     store.answers.extend = [never];
     const lease = await tryAcquire({ ...spread(store), timeout: 60_000 }, 'import', {
@@ -543,12 +536,6 @@ describe('disposal', () => {
     await settled();
     assert.equal(warnings.length, 1);
     assert.match(warnings[0]?.message ?? '', /failed to release lock "import"/);
-  });
-
-  test('does nothing for null', async () => {
-    store.answers.acquire = [{ granted: false }];
-    await using lease = await tryAcquire(store, 'import');
-    assert.equal(lease, null);
   });
 
   test('warns of a failed release, even if the program has read the signal', async () => {

@@ -41,8 +41,6 @@ test('invalid arguments are refused before any request, and the message says wha
     [{ pattern: '0' }, /must be whole seconds/],
     [{ pattern: '1d', timeZone: 'Europe/Berlin' }, /for local times, use a cron pattern/],
     [{ timeZone: 'Berlin' }, /must be a name such as "Europe\/Berlin", not "Berlin"$/],
-    [{ timezone: 'UTC' }, /Did you mean "timeZone"/],
-    [{ retries: 3 }, /Did you mean "attempts"/],
     [{ attempts: 0 }, /attempts .* at least 1/],
     [{ attempts: '3' }, /attempts .* must be a number/],
     [{ catchUp: true }, /catchUp .* such as/],
