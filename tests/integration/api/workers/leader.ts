@@ -1,20 +1,16 @@
 /**
  * Leads until it gets a message. Reports each refusal, and repeatedly the times at which its lease was valid. After the
- * message, its body takes a while to end. Arguments: the client, by its name in clients.ts, or nothing; URL; name of
- * the lock; ttl in milliseconds.
+ * message, its body takes a while to end. Arguments: URL; name of the lock; ttl in milliseconds.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Lease, lead, subscribe } from 'dlock-js';
-import { clients } from '../../../support/clients.js';
 import { connectStore } from '../../../support/connect.js';
 import type { Told } from '../leaders.js';
 
-const [client = '', url = '', name = '', ttl = ''] = process.argv.slice(2);
+const [url = '', name = '', ttl = ''] = process.argv.slice(2);
 const tell = (told: Told) => process.send?.(told);
 
-const store = client
-  ? (await clients[client as keyof typeof clients](url)).createStore()
-  : (await connectStore(url)).store;
+const { store } = await connectStore(url);
 subscribe('refused', () => tell({ event: 'refused' }));
 
 let bodies = 0;

@@ -1,17 +1,14 @@
 /**
  * Takes two locks together, again and again, after a start signal, and reports their fences. Arguments: the client, by
- * its name in clients.ts, or nothing; URL; the two locks, in the order in which it names them; ttl; rounds.
+ * its name in clients.ts; URL; the two locks, in the order in which it names them; ttl; rounds.
  */
 import { once } from 'node:events';
 import { acquireAll } from 'dlock-js';
 import { clients } from '../../../support/clients.js';
-import { connectStore } from '../../../support/connect.js';
 
 const [client = '', url = '', one = '', two = '', ttl = '', rounds = ''] = process.argv.slice(2);
 
-const store = client
-  ? (await clients[client as keyof typeof clients](url)).createStore()
-  : (await connectStore(url)).store;
+const store = (await clients[client as keyof typeof clients](url)).createStore();
 process.send?.('ready');
 await once(process, 'message');
 
