@@ -95,35 +95,6 @@ describe('on call', { concurrency: 3 }, () => {
         });
       }
 
-      test('--break frees a schedule whose body ignores its signal, and another server does the run', async () => {
-        // Due in the minute that has begun, and then in a year.
-        const [, month, date, hour, minute] = new Date().toISOString().split(/\D/).map(Number);
-        const pattern = `${minute} ${hour} ${date} ${month} *`;
-        const options = { catchUp: '1h', ttl: '12s', onError() {} } as const;
-        const events: string[] = [];
-        const testEnd = new AbortController();
-        async function hang({ signal }: Lease) {
-          events.push('hung');
-          signal.addEventListener('abort', () => events.push('aborted'));
-          await new Promise((resolve) => testEnd.signal.addEventListener('abort', resolve));
-        }
-        await using other = await open(server.url, { owner: 'worker-1', timeout });
-        await using _hung = schedule(store, 'yearly', pattern, hang, options);
-        using _ = { [Symbol.dispose]: () => testEnd.abort() };
-        await eventually('the body hangs', () => events.length > 0, 120_000);
-        await using _standby = schedule(
-          other,
-          'yearly',
-          pattern,
-          () => events.push('ran'),
-          options,
-        );
-
-        assert.equal((await dlock(['--break', 'yearly'], how())).exitCode, 0);
-        await eventually('the other server runs', () => events.includes('ran'), 120_000);
-        assert.deepEqual(events, ['hung', 'aborted', 'ran']);
-      });
-
       test('the list names the holder; a broken lock stays taken until --force frees it', async () => {
         const name = kind === 'Memcached' ? 'customer:42' : 'customer 42';
         const lease = await acquire(store, name);
@@ -200,29 +171,6 @@ describe('on call', { concurrency: 3 }, () => {
         if (named.length === 0) assert.deepEqual(periods, []);
       });
 
-      test('dlock --once records its last failure, and renews an old success', async () => {
-        const old = historyLife(store) - 7 * day;
-        await answered(store.acquire(lastRecord('backup', 'success'), doneToken, old));
-        const ages = [];
-        for (const command of ['false', 'true']) {
-          await dlock(['--once', 'monday', 'backup', '--', command], how());
-          const { job } = await statusOf(['backup', '--once', 'monday'], how());
-          ages.push(
-            [job.lastSuccessAgo, job.lastFailureAgo].map((ms) => ms && Math.round(ms / day)),
-          );
-        }
-        assert.deepEqual(ages.flat(), [7, 0, 0, 0]);
-      });
-
-      test('--break --once spares the run of another period', async () => {
-        await once(store, 'hourly', '05', () => {});
-        await using run = await hungRun(store, 'hourly', '06');
-        const spared = await dlock(['--break', 'hourly', '--once', '05'], how());
-        assert.equal(spared.exitCode, 75);
-        assert.match(`${spared.stderr}`, /"hourly" is held, but not by a run of the period "05"/);
-        await run.lease.extend();
-      });
-
       test('--break --once takes a period from a dead runner, and spares the next holder', async () => {
         const [period, token] = [periodLock('daily', 'monday'), 'a'.repeat(32)];
         await answered(store.acquire(period, token, 300_000));
@@ -254,6 +202,62 @@ describe('on call', { concurrency: 3 }, () => {
         await dlock(['--break', '--force', 'readers'], how());
         await using writer = await tryAcquire(store, 'readers');
         assert.ok(writer);
+      });
+
+      // The cases above cover the code of each store. These need only a store of each sort: one that lists periods, one
+      // with transactions, one with hashed names and a limit on the ttl, and one made of others.
+      if (!['Redis', 'PostgreSQL', 'Memcached', 'a quorum'].includes(kind)) return;
+
+      test('--break frees a schedule whose body ignores its signal, and another server does the run', async () => {
+        // Due in the minute that has begun, and then in a year.
+        const [, month, date, hour, minute] = new Date().toISOString().split(/\D/).map(Number);
+        const pattern = `${minute} ${hour} ${date} ${month} *`;
+        const options = { catchUp: '1h', ttl: '12s', onError() {} } as const;
+        const events: string[] = [];
+        const testEnd = new AbortController();
+        async function hang({ signal }: Lease) {
+          events.push('hung');
+          signal.addEventListener('abort', () => events.push('aborted'));
+          await new Promise((resolve) => testEnd.signal.addEventListener('abort', resolve));
+        }
+        await using other = await open(server.url, { owner: 'worker-1', timeout });
+        await using _hung = schedule(store, 'yearly', pattern, hang, options);
+        using _ = { [Symbol.dispose]: () => testEnd.abort() };
+        await eventually('the body hangs', () => events.length > 0, 120_000);
+        await using _standby = schedule(
+          other,
+          'yearly',
+          pattern,
+          () => events.push('ran'),
+          options,
+        );
+
+        assert.equal((await dlock(['--break', 'yearly'], how())).exitCode, 0);
+        await eventually('the other server runs', () => events.includes('ran'), 120_000);
+        assert.deepEqual(events, ['hung', 'aborted', 'ran']);
+      });
+
+      test('dlock --once records its last failure, and renews an old success', async () => {
+        const old = historyLife(store) - 7 * day;
+        await answered(store.acquire(lastRecord('backup', 'success'), doneToken, old));
+        const ages = [];
+        for (const command of ['false', 'true']) {
+          await dlock(['--once', 'monday', 'backup', '--', command], how());
+          const { job } = await statusOf(['backup', '--once', 'monday'], how());
+          ages.push(
+            [job.lastSuccessAgo, job.lastFailureAgo].map((ms) => ms && Math.round(ms / day)),
+          );
+        }
+        assert.deepEqual(ages.flat(), [7, 0, 0, 0]);
+      });
+
+      test('--break --once spares the run of another period', async () => {
+        await once(store, 'hourly', '05', () => {});
+        await using run = await hungRun(store, 'hourly', '06');
+        const spared = await dlock(['--break', 'hourly', '--once', '05'], how());
+        assert.equal(spared.exitCode, 75);
+        assert.match(`${spared.stderr}`, /"hourly" is held, but not by a run of the period "05"/);
+        await run.lease.extend();
       });
     });
   }
