@@ -139,6 +139,49 @@ function testLosses(kind: ProxiedClient): void {
     await assertComesFree('frozen');
   });
 
+  test('a wait that times out while the lock changes hands leaves a lease or a free lock', async () => {
+    await using proxy = await scene.startProxy();
+    await using mine = await open(proxy.ports, { ttl: hour });
+    proxy.delay('replies', 20);
+    for (const ms of range(420, 560, 20)) {
+      const lock = `wait, freed after ${ms}`;
+      assert.equal((await scene.direct.acquire(lock, thief, hour)).granted, true);
+      const freed = delay(ms).then(() => scene.direct.release(lock, thief));
+      const lease = await acquire(mine.store, lock, { wait: 500 }).catch((error) => {
+        // A request that is pending when the time is up may be the only one.
+        assert.ok(['ERR_DLOCK_TIMEOUT', 'ERR_DLOCK_STORE'].includes(error.code), String(error));
+      });
+      if (lease) assert.equal(await lease.release(), true);
+      assert.equal(await freed, true, 'the waiting caller has not disturbed the holder');
+      await assertComesFree(lock);
+    }
+  });
+
+  for (const operation of ['release', 'extend'] as const) {
+    test(`a delayed ${operation} of the last holder does not affect the next one`, async () => {
+      await using proxy = await scene.startProxy();
+      await using mine = await open(proxy.ports, { ttl: hour, timeout: 20_000 });
+      const lock = `old ${operation}`;
+      const lease = await tryAcquire(mine.store, lock, { renew: false });
+      assert.ok(lease);
+      const holding = proxy.hold(protocol[operation]);
+      const outcome =
+        operation === 'release' ? lease.release() : mine.store.extend(lock, lease.token, 1);
+      const held = await holding;
+      await scene.direct.release(lock, lease.token);
+      await takeWhenFree(scene.direct, lock, thief);
+      // Long enough to notice if the old request had shortened it.
+      assert.equal(await scene.direct.extend(lock, thief, hour), true);
+      held.letGo();
+      assert.equal(await outcome, false);
+      await assertStaysHeld(scene.direct, lock, 100 + 3 * step);
+      assert.equal(await scene.direct.release(lock, thief), true);
+    });
+  }
+
+  // The client takes no part in the remaining rules, so one client of each store is enough.
+  if (['ioredis', 'valkey-glide'].includes(kind.name)) return;
+
   test('a grant that arrives after its own deadline is an error, and the lock is released', async () => {
     await using proxy = await scene.startProxy();
     await using mine = await open(proxy.ports, { timeout: 10_000 });
@@ -180,46 +223,6 @@ function testLosses(kind: ProxiedClient): void {
       await assertComesFree(lock);
     }
   });
-
-  test('a wait that times out while the lock changes hands leaves a lease or a free lock', async () => {
-    await using proxy = await scene.startProxy();
-    await using mine = await open(proxy.ports, { ttl: hour });
-    proxy.delay('replies', 20);
-    for (const ms of range(420, 560, 20)) {
-      const lock = `wait, freed after ${ms}`;
-      assert.equal((await scene.direct.acquire(lock, thief, hour)).granted, true);
-      const freed = delay(ms).then(() => scene.direct.release(lock, thief));
-      const lease = await acquire(mine.store, lock, { wait: 500 }).catch((error) => {
-        // A request that is pending when the time is up may be the only one.
-        assert.ok(['ERR_DLOCK_TIMEOUT', 'ERR_DLOCK_STORE'].includes(error.code), String(error));
-      });
-      if (lease) assert.equal(await lease.release(), true);
-      assert.equal(await freed, true, 'the waiting caller has not disturbed the holder');
-      await assertComesFree(lock);
-    }
-  });
-
-  for (const operation of ['release', 'extend'] as const) {
-    test(`a delayed ${operation} of the last holder does not affect the next one`, async () => {
-      await using proxy = await scene.startProxy();
-      await using mine = await open(proxy.ports, { ttl: hour, timeout: 20_000 });
-      const lock = `old ${operation}`;
-      const lease = await tryAcquire(mine.store, lock, { renew: false });
-      assert.ok(lease);
-      const holding = proxy.hold(protocol[operation]);
-      const outcome =
-        operation === 'release' ? lease.release() : mine.store.extend(lock, lease.token, 1);
-      const held = await holding;
-      await scene.direct.release(lock, lease.token);
-      await takeWhenFree(scene.direct, lock, thief);
-      // Long enough to notice if the old request had shortened it.
-      assert.equal(await scene.direct.extend(lock, thief, hour), true);
-      held.letGo();
-      assert.equal(await outcome, false);
-      await assertStaysHeld(scene.direct, lock, 100 + 3 * step);
-      assert.equal(await scene.direct.release(lock, thief), true);
-    });
-  }
 }
 
 /** Asserts that the other client holds the lock for this time. */

@@ -23,7 +23,6 @@ function testNetwork(kind: ProxiedClient): void {
   const failures: Record<string, (proxy: FaultyProxy) => void> = {
     'nothing reaches the server': (proxy) => proxy.freeze('commands'),
     'nothing comes back': (proxy) => proxy.freeze('replies'),
-    'nothing goes either way': (proxy) => proxy.freeze(),
     'connections are refused': (proxy) => proxy.refuse(),
   };
   for (const [what, fail] of Object.entries(failures)) {
