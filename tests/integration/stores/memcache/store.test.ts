@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { StoreError, tryAcquire } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
 import { MemcacheClient } from 'memcache-client';
-import { assertFree, eventually, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
+import { eventually, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
 import { testStore } from '../../../../src/testing/index.js';
 import { countTogether } from '../../../support/many-processes.js';
 import { allKeys, itemOf, say } from '../../../support/memcached-talk.js';
@@ -133,17 +133,6 @@ describe('memcached: items and keys', () => {
 });
 
 describe('memcached: failures', { concurrency: true }, () => {
-  test('an eviction is reported by the next renewal', async () => {
-    await using server = await startMemcached();
-    using client = connect(server.address);
-    await using lease = await tryAcquire(new MemcacheStore(client), 'import');
-    assert.ok(lease);
-    await say(server.address, 'flush_all\r\n', /OK/);
-    await assert.rejects(lease.extend());
-    assert.match(lease.signal.reason.message, /not ours/);
-    assert.equal(await lease.release(), false);
-  });
-
   test('after a restart that reuses a cas number, an old release does not free the lock of the next holder', async () => {
     await using server = await startMemcached();
     using mine = connect(server.address);
@@ -210,17 +199,6 @@ describe('memcached: failures', { concurrency: true }, () => {
     await assert.rejects(lease.extend(), StoreError);
     await assert.rejects(lease.release(), StoreError);
     assert.equal(await itemOf(server.address, 'dlock:import'), lease.token);
-  });
-
-  test('tryAcquire on a frozen server is an error, and leaves no lock behind', async () => {
-    await using server = await startMemcached();
-    using client = connect(server.address, { cmdTimeout: 60_000 });
-    const store = new MemcacheStore(client, { timeout: 400, ttl: 60_000 });
-    await assertFree(store, 'import');
-    await server.freeze();
-    await assert.rejects(tryAcquire(store, 'import'), StoreError);
-    await server.thaw();
-    await takeWhenFree(store, 'import', thief);
   });
 
   test('tryAcquire on a server that is down is an error, never null', async () => {

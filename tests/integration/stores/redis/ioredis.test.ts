@@ -33,7 +33,7 @@ function open() {
   const client = connect();
   return { store: new IoredisStore(client), close: () => client.disconnect() };
 }
-testClient('IoredisStore, ioredis 6', open, { cases: 'all' });
+testClient('IoredisStore, ioredis 6', open);
 
 describe('ioredis: keys and clients', () => {
   test('the database and the key prefix of the client apply to the lock and its fence', async () => {

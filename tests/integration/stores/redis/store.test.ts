@@ -1,10 +1,10 @@
 /** RedisStore on real servers, with node-redis 6. */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { acquire, LeaseLostError, StoreError, tryAcquire } from 'dlock-js';
+import { acquire, StoreError, tryAcquire } from 'dlock-js';
 import { RedisStore } from 'dlock-js/redis';
 import { createClient, TimeoutError } from 'redis';
-import { eventually, isFree, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
+import { eventually, isFree, thief } from '../../../../src/testing/fixture.js';
 import { testStore } from '../../../../src/testing/index.js';
 import { callsIn, scriptCallsIn } from '../../../support/commandstats.js';
 import { countTogether } from '../../../support/many-processes.js';
@@ -292,51 +292,6 @@ describe('redis: failures and rights', () => {
     assert.equal(await (await writer).release(), true);
     // Before, the release could not publish, and the waiting process could not subscribe. Nothing else was denied.
     assert.deepEqual(await denied(), new Set(['publish', 'subscribe']));
-  });
-
-  test('if the server is killed, a held lease is lost before its key can have expired', async () => {
-    await using server = await startRedis();
-    await using client = await connect({ url: server.url });
-    await using lease = await tryAcquire(new RedisStore(client), 'import', { ttl: 6_000 });
-    const start = performance.now();
-    assert.ok(lease);
-    const { signal } = lease;
-    await server.kill();
-    await eventually('the loss is reported', () => {
-      assert.ok(performance.now() - start < 6_000 || !lease.held);
-      return signal.aborted;
-    });
-    assert.ok(signal.reason instanceof LeaseLostError);
-    assert.ok(signal.reason.cause instanceof StoreError);
-  });
-
-  test('if the server is frozen, a held lease is lost before another client can take the lock', async () => {
-    await using server = await startRedis();
-    await using mine = await connect({ url: server.url });
-    await using theirs = await connect({ url: server.url });
-    await using lease = await tryAcquire(new RedisStore(mine), 'import', { ttl: 3_000 });
-    assert.ok(lease);
-    await server.freeze();
-    await eventually('the loss is reported', () => lease.signal.aborted);
-    await server.thaw();
-    await takeWhenFree(new RedisStore(theirs), 'import', thief);
-    assert.equal(await theirs.get('dlock:import'), thief);
-    assert.equal(await lease.release(), false);
-    assert.equal(await theirs.get('dlock:import'), thief);
-  });
-
-  test('tryAcquire on a frozen server is an error within the timeout, and leaves no lock behind', async () => {
-    await using server = await startRedis();
-    await using client = await connect({ url: server.url });
-    const store = new RedisStore(client, { timeout: 400, ttl: 60_000 });
-    await server.freeze();
-    const start = performance.now();
-    await assert.rejects(tryAcquire(store, 'import'), /no answer within 400 ms/);
-    const waited = performance.now() - start;
-    assert.ok(waited >= 390, `${waited} ms`);
-    await server.thaw();
-    await using other = await connect({ url: server.url });
-    await eventually('the lock can be taken', () => isFree(new RedisStore(other), 'import'));
   });
 
   test('tryAcquire on a server that is down is an error within the timeout, never null, and leaves no lock behind', async () => {

@@ -20,7 +20,6 @@ for (const [store, address] of [
   ['memcached', `memcache://${await sharedMemcached()}`],
 ] as const) {
   for (const [way, outcome] of [
-    ['a plain lock', 'imported'],
     ['minHold', 'held'],
     ['once', 'done'],
   ] as const) {

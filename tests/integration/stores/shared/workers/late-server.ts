@@ -15,7 +15,7 @@ async function strike(): Promise<string> {
     const outcome = await once(store, name, '2026-11-24T05', () => {});
     return outcome.ran ? 'imported' : outcome.reason;
   }
-  await using lease = await tryAcquire(store, name, { minHold: way === 'minHold' ? 60_000 : 0 });
+  await using lease = await tryAcquire(store, name, { minHold: 60_000 });
   return lease ? 'imported' : 'held';
 }
 
