@@ -10,7 +10,7 @@ const minutes = 60_000;
 async function strike(url: string, ahead: number, name: string, way: string): Promise<string> {
   const file = new URL('./workers/late-server.ts', import.meta.url);
   const worker = startWorker(file, url, `${ahead}`, name, way);
-  const told = await nextMessage(worker);
+  const told = await nextMessage<string>(worker);
   assert.equal(await ended(worker), 0);
   return told;
 }
