@@ -111,7 +111,7 @@ describe('quorum: time', () => {
       const end = clock.monotonic() + 6_000;
       while (clock.monotonic() < end) {
         await (await tryAcquire(store, 'import'))?.release();
-        await pause(10);
+        await pause(25);
       }
     };
     return { silent, use: () => clock.passing(use()) };
@@ -563,4 +563,22 @@ test('quorum: maxTtl is the shortest of the members, other defaults are those of
   assert.equal(new QuorumStore([new MemoryStore()]).maxTtl, undefined);
   const { ttl, timeout } = new QuorumStore([new MemoryStore({ ttl: 1, timeout: 1 })]);
   assert.deepEqual([ttl, timeout], [30_000, 5_000]);
+});
+
+function quorumWhoseMembersAnswer(answer: unknown): QuorumStore {
+  const acquire = (async () => answer) as LockStore['acquire'];
+  return new QuorumStore([altered(new MemoryStore(), { acquire })]);
+}
+
+test('the error for an unexpected answer does not show the token in it', async () => {
+  const store = quorumWhoseMembersAnswer({ granted: 'yes', holder: token });
+  await assert.rejects(store.acquire('import', token, 1_000), {
+    message: 'there is no majority (store 1: unexpected answer { granted, holder })',
+  });
+});
+
+test('the error for an unexpected answer shows one that is no JSON', async () => {
+  await assert.rejects(quorumWhoseMembersAnswer(1n).acquire('import', token, 1_000), {
+    message: 'there is no majority (store 1: unexpected answer 1)',
+  });
 });

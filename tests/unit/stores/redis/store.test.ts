@@ -95,3 +95,19 @@ test('a command function gets one lock in each request, and its errors do not re
   await Promise.all(extensions.map((each) => assert.rejects(each, { message: 'OOM no memory' })));
   assert.equal(send.mock.callCount(), 2);
 });
+
+test('after the server has lost its scripts, leases are still renewed in one request', async () => {
+  const sizes: number[] = [];
+  const evaluate = async (_: string, { keys }: { keys: string[] }) => {
+    sizes.push(keys.length / 3);
+    return keys.slice(0, keys.length / 3).map(() => 1);
+  };
+  const evalSha = async () => {
+    throw new Error('NOSCRIPT No matching script. Please use EVAL.');
+  };
+  const store = new RedisStore(Object.assign(createClient(), { eval: evaluate, evalSha }));
+  const renew = () =>
+    Promise.all(['a', 'b', 'c'].map((name) => store.extend(name, 'token', 1_000, 1)));
+  for (let round = 0; round < 2; round++) assert.deepEqual(await renew(), [true, true, true]);
+  assert.deepEqual(sizes, [3, 3]);
+});
