@@ -51,18 +51,25 @@ export const dynamodb: Backend = {
     const { DynamoDB } = (await loadClient(sdk)) as Sdk;
     const createClient = (config: object) =>
       new DynamoDB({ region: region?.host, endpoint: parameters.endpoint, ...config });
-    // Older versions take the options of the handler for a handler.
-    if (!createClient({ requestHandler: {} }).config.requestHandler.handle)
-      throw tooOld(sdk, '3.521');
     const timeout = timeoutOf(options);
-    const settings = { ...generousSizes, timeout, connectTimeout: connectTimeoutFor(timeout) };
-    // With the store's cache of credentials, since their source may be down.
+    const connectTimeout = connectTimeoutFor(timeout);
+    // The SDK fetches credentials from STS with the handler of their client. That must not be the pool, whose pings wait
+    // for them. All clients share this one's cache, since the source of the credentials may be down.
+    const signer = createClient({ requestHandler: { connectionTimeout: connectTimeout } });
+    // Older versions take the options of the handler for a handler.
+    if (!signer.config.requestHandler.handle) throw tooOld(sdk, '3.521');
+    const signed = { credentials: signer.config.credentials };
     const createPinger = (requestHandler: object) =>
-      createClient({ requestHandler, credentials: client.config.credentials, maxAttempts: 1 });
+      createClient({ ...signed, requestHandler, maxAttempts: 1 });
+    const settings = { ...generousSizes, timeout, connectTimeout };
     const pool = new Pool(() => new DynamoConnection(createPinger, table), settings);
-    const client: Client = createClient({ requestHandler: handlerOver(pool) });
+    const client = createClient({ ...signed, requestHandler: handlerOver(pool) });
     const store = new DynamoStore(client, { table, ttl, timeout, owner });
-    return permanent({ store, pool, server: { kind: 'dynamodb', client, table } });
+    const close = () => {
+      signer.destroy();
+      return pool.close();
+    };
+    return permanent({ store, pool, server: { kind: 'dynamodb', client, table } }, close);
   },
 };
 

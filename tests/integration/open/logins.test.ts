@@ -1,12 +1,13 @@
 /** What a login costs the server: one connection, which ends with a goodbye. And credentials are fetched only once. */
 import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { locked } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { createConnection } from 'mysql2/promise';
 import { eventually } from '../../../src/testing/fixture.js';
-import { dlock } from '../../support/command.js';
+import { dlock, fresh } from '../../support/command.js';
 import { passOn, startProxy } from '../../support/proxy/proxy.js';
 import { mysqlWithoutTls } from '../../support/servers/kinds.js';
 import { listenOnFreePort } from '../../support/servers/ports.js';
@@ -57,27 +58,33 @@ test('MySQL counts no aborted connection of a store that is closed, or of the co
   assert.deepEqual(await status('Aborted_c%'), before);
 });
 
-test('DynamoDB: new connections use the credentials that the store has fetched', async (t) => {
+test('DynamoDB: the credentials of a role come from STS, and new connections use them, too', async (t) => {
   const {
     url,
     routes: [route],
   } = await starts.DynamoDB();
   let fetches = 0;
-  const agent = createServer((_, response) => {
+  const sts = createServer((_, response) => {
     fetches++;
     const Expiration = new Date(Date.now() + 3_600_000).toISOString();
+    const credentials = `<AccessKeyId>none</AccessKeyId><SecretAccessKey>none</SecretAccessKey><Expiration>${Expiration}</Expiration>`;
+    const result = `<AssumeRoleWithWebIdentityResult><Credentials>${credentials}</Credentials></AssumeRoleWithWebIdentityResult>`;
     response.end(
-      JSON.stringify({ AccessKeyId: 'none', SecretAccessKey: 'none', Token: 'none', Expiration }),
+      `<AssumeRoleWithWebIdentityResponse>${result}</AssumeRoleWithWebIdentityResponse>`,
     );
   });
   const { env } = process;
   t.after(() => {
     process.env = env;
-    agent.close();
+    sts.close();
     return route.close();
   });
+  const token = fresh('token');
+  await writeFile(token, 'none');
   process.env = {
-    AWS_CONTAINER_CREDENTIALS_FULL_URI: `http://127.0.0.1:${await listenOnFreePort(agent)}/`,
+    AWS_ENDPOINT_URL_STS: `http://127.0.0.1:${await listenOnFreePort(sts)}`,
+    AWS_WEB_IDENTITY_TOKEN_FILE: token,
+    AWS_ROLE_ARN: 'arn:aws:iam::000000000000:role/worker',
     AWS_CONFIG_FILE: '/dev/null',
     AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
     AWS_EC2_METADATA_DISABLED: 'true',
