@@ -71,12 +71,20 @@ export class Connector {
     return isRecent ? reasonOf(failure.cause) : undefined;
   }
 
-  /** @throws UnusableStore if no client can connect, and what the request or a ping throws. */
-  async send<T>(lock: string, request: (store: LockStore) => Promise<T>): Promise<T> {
+  /**
+   * @param patience after how many milliseconds the caller gives up, if that is before `timeout`.
+   * @throws UnusableStore if no client can connect, and what the request or a ping throws.
+   */
+  async send<T>(
+    lock: string,
+    request: (store: LockStore) => Promise<T>,
+    patience = Infinity,
+  ): Promise<T> {
     const { connection, health } = this.#usable() ?? (await this.#obtain(lock));
     this.#assertOpen();
     if (!health) return request(connection.store);
-    const answer = await health.send(lock, this.timeout, () => request(connection.store));
+    const limit = Math.min(this.timeout, Math.max(patience, graceOf(this.timeout)));
+    const answer = await health.send(lock, limit, () => request(connection.store));
     if (!health.probe.pingNodes) this.#failure = this.#pauses = undefined;
     return answer;
   }

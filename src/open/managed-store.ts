@@ -110,11 +110,11 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
   /** Returns undefined if the store does not have the method. */
   #forward<Name extends Method>(name: Name): LockStore[Name] {
     const send = async (...request: [lock: string, ...unknown[]]) => {
-      const answer = await this.#connector
-        .send(request[0], (store) =>
-          Reflect.apply(store[name] as () => Promise<unknown>, store, request),
-        )
-        .catch(this.#rethrow);
+      const call = (store: LockStore) =>
+        Reflect.apply(store[name] as () => Promise<unknown>, store, request);
+      // A renewal gives up after a third of its ttl. The next one must not go to the same dead connection.
+      const patience = name === 'extend' ? Number(request[2]) / 3 : undefined;
+      const answer = await this.#connector.send(request[0], call, patience).catch(this.#rethrow);
       this.#hasAnswered = true;
       return answer;
     };

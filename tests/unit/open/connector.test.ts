@@ -108,6 +108,15 @@ test('a client whose connection was forgotten is replaced after half a second, b
   );
 });
 
+test('after a renewal with a short ttl got no answer, the next request gets a new client', async () => {
+  const { store, clients, first, send } = await connectedStore();
+  first.answerPing = never;
+  void store.extend('job', 'token', 9_000);
+  await clock.advance(3_000);
+  await send('next');
+  assert.deepEqual([first.requests, clients[1]?.requests], [['first'], ['next']]);
+});
+
 for (const [what, change] of [
   ['is refused', { accept: refuse }],
   ['does not connect', { accept: never }],
