@@ -62,7 +62,7 @@ export class FakeClock implements Clock {
   async #advanceTo(end: number): Promise<void> {
     await settled();
     for (;;) {
-      const next = [...this.timers].sort((a, b) => a.at - b.at)[0];
+      const next = this.#nextTimer();
       if (!next || next.at > end) break;
       this.#pass(Math.max(0, next.at - this.#monotonic));
       this.timers.delete(next);
@@ -70,6 +70,12 @@ export class FakeClock implements Clock {
       await settled();
     }
     this.#pass(Math.max(0, end - this.#monotonic));
+  }
+
+  #nextTimer(): Timer | undefined {
+    let next: Timer | undefined;
+    for (const timer of this.timers) if (!next || timer.at < next.at) next = timer;
+    return next;
   }
 
   /** Advances time from timer to timer until `promise` settles. */
@@ -81,7 +87,7 @@ export class FakeClock implements Clock {
     promise.then(settle, settle);
     await settled();
     while (!isSettled) {
-      const next = Math.min(...[...this.timers].map(({ at }) => at));
+      const next = this.#nextTimer()?.at ?? Infinity;
       assert.ok(next < Infinity, 'the promise is pending, but no timer is left');
       await this.#advanceTo(Math.max(this.#monotonic, next));
       await settled();

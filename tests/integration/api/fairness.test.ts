@@ -77,11 +77,10 @@ describe('redis: the queue', { concurrency: 2 }, () => {
     const wait = acquire(noting, 'left', { signal: controller.signal });
     await eventually('the process waits', async () => (await waiting('left')) === 1);
     const queue = queueOf('left');
-    for (const key of [queue, `\0${queue}`]) {
-      assert.ok((await admin.pTTL(key)) > 0, 'the queue expires');
-      const content = JSON.stringify([await admin.dump(key)]);
-      for (const token of tokens) assert.ok(!content.includes(token));
-    }
+    const places = `\0${queue}`;
+    for (const key of [queue, places]) assert.ok((await admin.pTTL(key)) > 0, 'the queue expires');
+    const content = JSON.stringify([await admin.zRange(queue, 0, -1), await admin.hGetAll(places)]);
+    for (const token of tokens) assert.ok(!content.includes(token));
     controller.abort();
     await assert.rejects(wait);
     await eventually('the place is given up', async () => (await waiting('left')) === 0);

@@ -72,7 +72,8 @@ describe('exit codes', { concurrency: 3 }, () => {
 
   test('69 if the store cannot be reached', async () => {
     for (const store of ['memcache://127.0.0.1:1', 'redis://localhost:1']) {
-      for (const wait of ['0', '300ms']) {
+      // The wait must outlast the first try to connect, or the message cannot name the cause.
+      for (const wait of ['0', '2s']) {
         const outcome = await dlock(['-q', '--wait', wait, 'job', '--', 'echo'], { store });
         assert.equal(outcome.exitCode, 69, store);
         assert.equal(outcome.stdout, '');

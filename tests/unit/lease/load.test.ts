@@ -200,7 +200,7 @@ describe('tries on one lock', () => {
   test('all get a lease if any number may share the lock', async () => {
     store = Object.assign(store, { acquireShared: store.acquire });
     const leases = await Promise.all(times(5, () => tryAcquire(store, 'hot', { limit: Infinity })));
-    assert.equal(new Set(leases.map((lease) => lease?.token)).size, 5);
+    assert.equal(new Set(leases.flatMap((lease) => lease?.token ?? [])).size, 5);
   });
 
   test('are each sent if the store does not allow sharing', async () => {

@@ -203,7 +203,7 @@ describe('waiting for a lease of the same process', () => {
     const holder = await tryAcquire(store, 'import');
     const waiting = acquire(store, 'import');
     await clock.advance(9_000);
-    assert.deepEqual(operations(), ['acquire', 'extend'].slice(0, store.requests.length));
+    assert.equal(store.count('acquire'), 1);
     const before = store.requests.length;
     void holder?.release();
     for (let turn = 0; turn < 10; turn++) await null;

@@ -1,7 +1,7 @@
 /** RedisStore on real servers, with node-redis 6. */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { acquire, StoreError, tryAcquire } from 'dlock-js';
+import { acquire, LeaseLostError, StoreError, tryAcquire } from 'dlock-js';
 import { RedisStore } from 'dlock-js/redis';
 import { createClient, TimeoutError } from 'redis';
 import { eventually, isFree, thief } from '../../../../src/testing/fixture.js';
@@ -305,7 +305,7 @@ describe('redis: failures and rights', () => {
     await eventually('the lock can be taken', () => isFree(new RedisStore(client), 'import'));
   });
 
-  test('a restart without data is reported by the next renewal, and the old release frees no other lock', async () => {
+  test('after a restart without data, the lease is lost, and the old release frees no other lock', async () => {
     await using server = await startRedis();
     await using client = await connect({ url: server.url });
     await using lease = await tryAcquire(new RedisStore(client), 'import', { ttl: 3_000 });

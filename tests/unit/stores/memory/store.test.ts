@@ -30,22 +30,3 @@ test('memory: expired locks are removed, and held ones are kept', async () => {
   await assertTaken(store, 'held');
   assert.ok(process.memoryUsage().heapUsed - heapUsed < 20e6);
 });
-
-test('memory: a function that watches twice is called until both watches are closed', async () => {
-  const store = new MemoryStore();
-  let calls = 0;
-  const wake = () => {
-    calls += 1;
-  };
-  const [first, second] = [await store.watch('import', wake), await store.watch('import', wake)];
-  const turn = async () => {
-    await store.acquire('import', 'a', 1_000);
-    await store.release('import', 'a');
-    return calls;
-  };
-  assert.equal(await turn(), 2);
-  await first[Symbol.asyncDispose]();
-  assert.equal(await turn(), 3);
-  await second[Symbol.asyncDispose]();
-  assert.equal(await turn(), 3);
-});

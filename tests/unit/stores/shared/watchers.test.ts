@@ -8,10 +8,11 @@ test('a function that watches twice is called twice, until both watches are clos
   const watchers = new Watchers();
   const news: (News | undefined)[] = [];
   let left = 0;
+  const wake = (each?: News) => news.push(each);
   const watch = () =>
     watchers.watch(
       'import',
-      (each) => news.push(each),
+      wake,
       () => {},
       () => left++,
     );
