@@ -55,7 +55,8 @@ export const dynamodb: Backend = {
     const connectTimeout = connectTimeoutFor(timeout);
     // The SDK fetches credentials from STS with the handler of their client. That must not be the pool, whose pings wait
     // for them. All clients share this one's cache, since the source of the credentials may be down.
-    const signer = createClient({ requestHandler: { connectionTimeout: connectTimeout } });
+    const limits = { connectionTimeout: connectTimeout, socketTimeout: connectTimeout };
+    const signer = createClient({ requestHandler: limits });
     // Older versions take the options of the handler for a handler.
     if (!signer.config.requestHandler.handle) throw tooOld(sdk, '3.521');
     const signed = { credentials: signer.config.credentials };

@@ -65,7 +65,8 @@ test('DynamoDB: the credentials of a role come from STS, and new connections use
   } = await starts.DynamoDB();
   let fetches = 0;
   const sts = createServer((_, response) => {
-    fetches++;
+    // The first request gets no answer.
+    if (++fetches === 1) return;
     const Expiration = new Date(Date.now() + 3_600_000).toISOString();
     const credentials = `<AccessKeyId>none</AccessKeyId><SecretAccessKey>none</SecretAccessKey><Expiration>${Expiration}</Expiration>`;
     const result = `<AssumeRoleWithWebIdentityResult><Credentials>${credentials}</Credentials></AssumeRoleWithWebIdentityResult>`;
@@ -89,16 +90,17 @@ test('DynamoDB: the credentials of a role come from STS, and new connections use
     AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
     AWS_EC2_METADATA_DISABLED: 'true',
   };
-  await using store = await openStore(url, { timeout: '1m' });
+  await using store = await openStore(url);
   const answers = () =>
     store.release('job', 'nobody').then(
       () => true,
       () => false,
     );
-  assert.ok(await answers());
+  await eventually('it connects', answers, 60_000);
+  const before = fetches;
   route.refuse();
   assert.ok(!(await answers()));
   route.accept();
   await eventually('it reconnects', answers);
-  assert.equal(fetches, 1);
+  assert.equal(fetches, before);
 });

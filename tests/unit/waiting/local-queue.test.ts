@@ -370,6 +370,11 @@ describe('callers that stop waiting', () => {
     assert.deepEqual(await clock.passing(Promise.all([take(), take()])), [true, true]);
   });
 
+  test('a wait that ends after such a timeout does not say that the lock is held', async () => {
+    store.answers.acquire = [refused, pausedFor(6_000, never), never];
+    await assert.rejects(clock.passing(acquire(store, 'import', { wait: 8_000 })), StoreError);
+  });
+
   test('a process that is paused again and again still hears of an outage', async () => {
     store.answers.acquire = [pausedFor(6_000, never)];
     await assert.rejects(clock.passing(acquire(store, 'import')), /no answer within 5000 ms/);
