@@ -27,8 +27,7 @@ export interface Version {
   load<Subpath extends keyof Subpaths>(subpath: Subpath): Promise<Subpaths[Subpath]>;
 }
 
-// This file runs as built, three levels below the project.
-const root = new URL('../../../', import.meta.url);
+const root = new URL('.', import.meta.resolve('dlock-js/package.json'));
 /** Here, the earlier version finds the same clients as the present one. */
 const earlier = new URL('.tmp/bench-release/', root);
 
