@@ -72,18 +72,18 @@ export class Connector {
   }
 
   /**
-   * @param patience after how many milliseconds the caller gives up, if that is before `timeout`.
+   * @param callerLimit after how many milliseconds the caller gives up, if that is before `timeout`.
    * @throws UnusableStore if no client can connect, and what the request or a ping throws.
    */
   async send<T>(
     lock: string,
     request: (store: LockStore) => Promise<T>,
-    patience = Infinity,
+    callerLimit = Infinity,
   ): Promise<T> {
     const { connection, health } = this.#usable() ?? (await this.#obtain(lock));
     this.#assertOpen();
     if (!health) return request(connection.store);
-    const limit = Math.min(this.timeout, Math.max(patience, graceOf(this.timeout)));
+    const limit = Math.min(this.timeout, Math.max(callerLimit, graceOf(this.timeout)));
     const answer = await health.send(lock, limit, () => request(connection.store));
     if (!health.probe.pingNodes) this.#failure = this.#pauses = undefined;
     return answer;

@@ -113,8 +113,8 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
       const call = (store: LockStore) =>
         Reflect.apply(store[name] as () => Promise<unknown>, store, request);
       // A renewal gives up after a third of its ttl. The next one must not go to the same dead connection.
-      const patience = name === 'extend' ? Number(request[2]) / 3 : undefined;
-      const answer = await this.#connector.send(request[0], call, patience).catch(this.#rethrow);
+      const callerLimit = name === 'extend' ? Number(request[2]) / 3 : undefined;
+      const answer = await this.#connector.send(request[0], call, callerLimit).catch(this.#rethrow);
       this.#hasAnswered = true;
       return answer;
     };

@@ -40,7 +40,7 @@ export class Waiter {
   #reject = (_error: unknown) => {};
   #hadLastTurn = false;
   #isOver = false;
-  /** Whether a pause has spoilt an attempt, and the store has not answered promptly since. */
+  /** Whether an attempt was lost to a pause, and the store has not answered promptly since. */
   #wasPaused = false;
 
   constructor(lock: Lock, options: ResolvedOptions, events: WaiterEvents) {

@@ -56,10 +56,10 @@ export const dynamodb: Backend = {
     // The SDK fetches credentials from STS with the handler of their client. That must not be the pool, whose pings wait
     // for them. All clients share this one's cache, since the source of the credentials may be down.
     const limits = { connectionTimeout: connectTimeout, socketTimeout: connectTimeout };
-    const signer = createClient({ requestHandler: limits });
+    const credentialSource = createClient({ requestHandler: limits });
     // Older versions take the options of the handler for a handler.
-    if (!signer.config.requestHandler.handle) throw tooOld(sdk, '3.521');
-    const signed = { credentials: signer.config.credentials };
+    if (!credentialSource.config.requestHandler.handle) throw tooOld(sdk, '3.521');
+    const signed = { credentials: credentialSource.config.credentials };
     const createPinger = (requestHandler: object) =>
       createClient({ ...signed, requestHandler, maxAttempts: 1 });
     const settings = { ...generousSizes, timeout, connectTimeout };
@@ -67,7 +67,7 @@ export const dynamodb: Backend = {
     const client = createClient({ ...signed, requestHandler: handlerOver(pool) });
     const store = new DynamoStore(client, { table, ttl, timeout, owner });
     const close = () => {
-      signer.destroy();
+      credentialSource.destroy();
       return pool.close();
     };
     return permanent({ store, pool, server: { kind: 'dynamodb', client, table } }, close);
