@@ -47,7 +47,8 @@ async function follow(store: string): Promise<void> {
 
   await project.save('stuck.mjs', worker.replace('sleep(100', 'sleep(3_600_000'));
   const stuck = project.start('stuck.mjs');
-  const hangs = async () => (await status()).job.run.state === 'running';
+  // `run` is null for a moment: the worker takes the period first, and then records its attempt.
+  const hangs = async () => (await status()).job.run?.state === 'running';
   await until('the import hangs', hangs);
   await passHours(store, 27);
   assert.equal(await alertSays(), 'import has not succeeded for 26 hours');
