@@ -72,6 +72,41 @@ export const regressions: readonly { readonly title: string; readonly script: An
     },
   },
   {
+    title: 'a token that gives up its reservation in Memcached loses its place, while others join',
+    script: {
+      seed: 1860330581,
+      latency: 5,
+      tick: 0,
+      calls: [
+        { after: 0, process: 1, wait: Infinity, hold: 20, fate: 'stays', lag: 0, release: 1 },
+        { after: 6, process: 3, wait: 0, hold: 1, fate: 'stays', lag: 0, release: 1 },
+        { after: 9, process: 4, wait: Infinity, hold: 1, fate: 'gives up', lag: 0, release: 1 },
+        { after: 5, process: 5, wait: Infinity, hold: 1, fate: 'gives up', lag: 0, release: 1 },
+        { after: 1, process: 0, wait: Infinity, hold: 1, fate: 'gives up', lag: 0, release: 1 },
+        { after: 2, process: 0, wait: 0, hold: 1, fate: 'stays', lag: 0, release: 1 },
+        { after: 2, process: 2, wait: Infinity, hold: 1, fate: 'stays', lag: 0, release: 1 },
+      ],
+    },
+  },
+  {
+    title: 'a token that passes its reservation on in Memcached does not get it back',
+    script: {
+      seed: -1956291282,
+      latency: 1,
+      tick: 0,
+      calls: [
+        { after: 0, process: 1, wait: Infinity, hold: 20, fate: 'stays', lag: 0, release: 1 },
+        { after: 5, process: 0, wait: Infinity, hold: 80, fate: 'stays', lag: 0, release: 1 },
+        { after: 1, process: 1, wait: Infinity, hold: 1, fate: 'gives up', lag: 0, release: 3 },
+        { after: 13, process: 4, wait: Infinity, hold: 1, fate: 'stays', lag: 0, release: 1 },
+        { after: 2, process: 3, wait: Infinity, hold: 1, fate: 'gives up', lag: 0, release: 1 },
+        { after: 8, process: 3, wait: Infinity, hold: 1, fate: 'gives up', lag: 0, release: 2 },
+        { after: 0, process: 0, wait: 100, hold: 1, fate: 'stays', lag: 0, release: 1 },
+        { after: 3, process: 2, wait: Infinity, hold: 1, fate: 'gives up', lag: 3, release: 2 },
+      ],
+    },
+  },
+  {
     // An older request delayed the failed acquire by 300 ms, longer than the library allows for. So the acquire took
     // effect after the library had stopped releasing it.
     title: 'a failed acquire reaches the server in time, even behind an older request',

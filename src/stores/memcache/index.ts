@@ -137,11 +137,13 @@ export class MemcacheStore implements LockStore {
     for (let round = 0; round < maxRounds; round++) {
       const seen = await this.#queues.read(name);
       const isOurs = seen.lock?.value === token;
-      const isDone =
-        isOurs || seen.lock?.value === reservationFor(id)
-          ? await this.#queues.handOver(name, seen, heir)
-          : await this.#queues.leave(name, id, seen);
-      if (isDone) return isOurs;
+      if (isOurs || seen.lock?.value === reservationFor(id)) {
+        if (!(await this.#queues.handOver(name, seen, heir))) continue;
+        // The release has succeeded even if this fails.
+        if (seen.hasPlace) await this.#queues.dropPlace(name, id).catch(() => {});
+        return isOurs;
+      }
+      if (await this.#queues.leave(name, id, seen)) return false;
     }
     return unsettled();
   }

@@ -96,11 +96,21 @@ export class Queues {
   }
 
   /** Removes a token from the queue. Resolves to false if the queue has changed since it was read. */
-  async leave(name: string, id: string, { queue, head, waiting }: Snapshot): Promise<boolean> {
+  leave(name: string, id: string, seen: Snapshot): Promise<boolean> {
     this.#note(name, undefined);
-    if (!waiting.includes(id)) return true;
-    const others = waiting.filter((other) => other !== id);
-    return (await this.#write(name, head, others, queue)) !== false;
+    return this.#remove(name, id, seen);
+  }
+
+  /**
+   * Removes a token that has handed the lock over while it still had a place. The place stays if another process wrote
+   * the queue at that moment, and a release would then reserve the lock for a token that no longer waits.
+   */
+  async dropPlace(name: string, id: string): Promise<void> {
+    for (let round = 0; round < maxRounds; round++) {
+      const seen = await this.read(name);
+      if (seen.lock?.value === reservationFor(id)) await this.handOver(name, seen);
+      else if (await this.#remove(name, id, seen)) return;
+    }
   }
 
   /**
@@ -145,6 +155,12 @@ export class Queues {
         return;
       }
     }
+  }
+
+  async #remove(name: string, id: string, { queue, head, waiting }: Snapshot): Promise<boolean> {
+    if (!waiting.includes(id)) return true;
+    const others = waiting.filter((other) => other !== id);
+    return (await this.#write(name, head, others, queue)) !== false;
   }
 
   /** Resolves to false if the queue has changed since it was read, and to undefined if the server does not store it. */
