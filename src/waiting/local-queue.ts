@@ -218,7 +218,7 @@ export class LocalQueue implements Successors, WaiterEvents {
     this.#isPassedOn = false;
     if (!outcome) {
       this.#place = undefined;
-      // Earlier refusals count no more, or an outage could be reported as "held".
+      // Earlier refusals no longer count, or an outage could be reported as "held".
       this.#heldUntil = -Infinity;
       return;
     }

@@ -139,8 +139,8 @@ export class MemcacheStore implements LockStore {
       const isOurs = seen.lock?.value === token;
       if (isOurs || seen.lock?.value === reservationFor(id)) {
         if (!(await this.#queues.handOver(name, seen, heir))) continue;
-        // The release has succeeded even if this fails.
-        if (seen.hasPlace) await this.#queues.dropPlace(name, id).catch(() => {});
+        // The lock is already handed over, so an error here does not count.
+        if (seen.holderHasPlace) await this.#queues.dropPlace(name, id).catch(() => {});
         return isOurs;
       }
       if (await this.#queues.leave(name, id, seen)) return false;

@@ -102,8 +102,8 @@ export class Queues {
   }
 
   /**
-   * Removes a token that has handed the lock over while it still had a place. The place stays if another process wrote
-   * the queue at that moment, and a release would then reserve the lock for a token that no longer waits.
+   * Removes a token that has handed the lock over while it still had a place. If another process wrote the queue at
+   * that moment, the place would otherwise stay, and a release would reserve the lock for a token that no longer waits.
    */
   async dropPlace(name: string, id: string): Promise<void> {
     for (let round = 0; round < maxRounds; round++) {

@@ -11,7 +11,7 @@ export interface Snapshot {
   /** Whether the queue contains that id. */
   readonly isListed: boolean;
   /** Whether that id is still among the waiting ones, because nobody has moved it to the head. */
-  readonly hasPlace: boolean;
+  readonly holderHasPlace: boolean;
   /** What the queue must begin with when a token joins or leaves it. */
   readonly head: string;
   /** Whether the last release left the lock free for processes that do not know the queue. */
@@ -49,7 +49,7 @@ export function readSnapshot(lock: Item | undefined, queue: Item | undefined): S
   // A token that missed its turn and came back is in the list twice.
   const place = ids.lastIndexOf(holder);
   const isListed = holder !== '' && place >= 0;
-  const hasPlace = isListed && place > 0;
+  const holderHasPlace = isListed && place > 0;
   const isOutsider = !isListed && queue !== undefined && /^[^>]/.test(value);
   const isOpen = !lock && ids[0] === openMark;
   const isSilent = isOutsider && ids[0] !== openMark && ids[0] !== aliveMark;
@@ -58,5 +58,16 @@ export function readSnapshot(lock: Item | undefined, queue: Item | undefined): S
   const mark = isOpen ? openMark : aliveMark;
   const head = lock && !hasLeft ? holder : mark;
   const waiting = ids.slice(Math.max(place, 0) + 1);
-  return { lock, queue, holder, isListed, hasPlace, head, isOpen, isOutsider, isSilent, waiting };
+  return {
+    lock,
+    queue,
+    holder,
+    isListed,
+    holderHasPlace,
+    head,
+    isOpen,
+    isOutsider,
+    isSilent,
+    waiting,
+  };
 }
