@@ -322,7 +322,7 @@ export const regressions: readonly { readonly title: string; readonly script: An
   },
   {
     // The grant arrived after its ttl, for a waiter that had left. The next waiter took it for a lease of its own
-    // process that had just ended.
+    // process that had just ended. It takes two late grants, since the first one counts as a pause.
     title: 'a grant that arrives after its ttl is no reason to report "held"',
     script: {
       seed: 1,
@@ -331,6 +331,8 @@ export const regressions: readonly { readonly title: string; readonly script: An
         {
           ...steady,
           fates: [
+            { kind: 'delivered', there: 0, back: 200 },
+            { kind: 'delivered', there: 0, back: 0 },
             { kind: 'delivered', there: 0, back: 301 },
             { kind: 'delivered', there: 0, back: 0 },
             { kind: 'delivered', there: 0, back: 400 },
@@ -339,8 +341,8 @@ export const regressions: readonly { readonly title: string; readonly script: An
         steady,
       ],
       steps: [
-        { after: 0, process: 0, action: { ...take, wait: 300 } },
-        { after: 300, process: 0, action: { ...take, wait: 300 } },
+        { after: 0, process: 0, action: { ...take, wait: 500 } },
+        { after: 500, process: 0, action: { ...take, wait: 300 } },
         { after: 200, process: 1, action: take },
       ],
     },
