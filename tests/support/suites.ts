@@ -63,7 +63,6 @@ const nightly = [
 
 /** These files start first. If a long file started last, the run would wait for that file alone. */
 const longest = [
-  'tests/stress/weather/weather.test.ts',
   'tests/integration/cli/on-call.test.ts',
   'tests/integration/docs/code-blocks.test.ts',
   'tests/integration/docs/guide.test.ts',

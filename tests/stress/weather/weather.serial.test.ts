@@ -1,4 +1,8 @@
-/** One life on each store, always with the same plan. `npm run stress weather` runs many. */
+/**
+ * One life on each store, always with the same plan. `npm run stress weather` runs many.
+ *
+ * It runs alone: in some spells, eight callers share one connection, and all must be served within the default `timeout`.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { live } from './life.js';
