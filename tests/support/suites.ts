@@ -67,7 +67,6 @@ const longest = [
   'tests/integration/docs/code-blocks.test.ts',
   'tests/integration/docs/guide.test.ts',
   'tests/integration/docs/on-call.test.ts',
-  'tests/integration/open/recovery.test.ts',
   'tests/integration/stores/redis/cluster.test.ts',
   'tests/integration/stores/mongodb/store.test.ts',
   'tests/integration/faults/lost-replies.test.ts',
@@ -109,8 +108,8 @@ const files = new Set([...longest.filter((file) => chosen.includes(file)), ...ch
 const skipped = await dropFilesWithoutServer();
 const serial = [...files].filter((file) => file.endsWith('.serial.test.ts'));
 const parallel = [...files].filter((file) => !serial.includes(file));
-// Most files spend more time waiting than computing.
-await run(parallel, Math.ceil(2.5 * availableParallelism()));
+// Files spend much of their time waiting. But some start many processes, so more files at once would starve the others.
+await run(parallel, 2 * availableParallelism());
 await run(serial, 1);
 for (const [reason, names] of skipped) console.log(`\nSKIPPED:\n${names.join('\n')}\n${reason}`);
 const later = parts.length > 0 ? [] : all.filter((file) => !isDue(file));

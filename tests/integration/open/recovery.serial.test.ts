@@ -1,4 +1,8 @@
-/** How an opened store recovers: each rule, on each kind of server. The rules run in turn, and the servers side by side. */
+/**
+ * How an opened store recovers: each rule, on each kind of server. The rules run in turn, and the servers side by side.
+ *
+ * It runs alone: this one process has all clients and both ends of each TLS handshake, and some rules need a short `timeout`.
+ */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { copyFileSync } from 'node:fs';
