@@ -9,7 +9,7 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { acquire, type LockStore, locked } from 'dlock-js';
+import { acquire, type LockStore, locked, settled } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { clock, useClock } from '../../../src/base/clock.js';
 import { within } from '../../../src/base/time-limit.js';
@@ -78,6 +78,8 @@ async function assertSoon(store: LockStore, expected: RegExp, name?: string): Pr
 async function working(url: string, timeout = 20_000) {
   const store = await openStore(url, { timeout });
   await assertSoon(store, ran);
+  // etcd revokes a lease in the background. Its answer must not arrive during a silence that the test has planned.
+  await settled(store);
   return store;
 }
 

@@ -65,8 +65,9 @@ const orders = {
 
   settle: () => settled(store, { wait: '1m' }),
 
-  /** The system time jumps, as it does for a process that was frozen. */
+  /** The system time jumps, as it does for a process that was frozen while it had no request in flight. */
   async skipMinute() {
+    await orders.settle();
     skipped += 60_000;
   },
 
