@@ -33,6 +33,18 @@ export const memcachedMutants: readonly Mutant[] = [
     replacement: 'isOurs',
   },
   {
+    name: 'a token that hands the lock over keeps its place',
+    file: 'stores/memcache/index.ts',
+    text: 'if (seen.holderHasPlace)',
+    replacement: 'if (false)',
+  },
+  {
+    name: 'a token that drops its place keeps a new reservation',
+    file: 'stores/memcache/queues.ts',
+    text: 'if (seen.lock?.value === reservationFor(id))',
+    replacement: 'if (false)',
+  },
+  {
     name: 'a lock expires early when the clock of Memcached skips a second',
     file: 'stores/memcache/items.ts',
     text: '1_000) + 2',
