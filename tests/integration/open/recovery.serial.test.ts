@@ -13,6 +13,7 @@ import { acquire, type LockStore, locked, settled } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { clock, useClock } from '../../../src/base/clock.js';
 import { within } from '../../../src/base/time-limit.js';
+import type { ManagedStore } from '../../../src/open/managed-store.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import { withoutMongodb } from '../../support/servers/mongodb.js';
@@ -78,8 +79,6 @@ async function assertSoon(store: LockStore, expected: RegExp, name?: string): Pr
 async function working(url: string, timeout = 20_000) {
   const store = await openStore(url, { timeout });
   await assertSoon(store, ran);
-  // etcd revokes a lease in the background. Its answer must not arrive during a silence that the test has planned.
-  await settled(store);
   return store;
 }
 
@@ -97,8 +96,22 @@ function anHourLater(): Promise<void> {
   });
 }
 
+/**
+ * Uses the store, and waits until nothing is on its way. An answer that arrived after the jump would end the silence:
+ * etcd revokes a lease in the background, and a pool may still be opening a second connection.
+ */
+async function useAndRest(store: LockStore, [route]: Backend['routes']): Promise<void> {
+  // A cluster connects to a node for its first lock there.
+  await assertSoon(store, ran, 'job');
+  await settled(store);
+  const { pool } = await (store as ManagedStore).connect();
+  if (pool && 'size' in pool)
+    await eventually('the pool has all its connections', () => pool.size === route.connections);
+}
+
 rule('the first request after a long silence works', async ({ url, routes }) => {
-  await using store = await working(url).finally(anHourLater);
+  await using store = await openStore(url, { timeout: 20_000 });
+  await useAndRest(store, routes).finally(anHourLater);
   for (const route of routes) route.silence();
   // Unlike an attempt, a release is not sent a second time.
   assert.equal(await store.release('job', 'nobody'), false);
@@ -110,8 +123,7 @@ rule(
   'after a long silence, the store goes on with its connection if it gets no other',
   async ({ url, routes }, t) => {
     await using store = await openStore(url, { timeout: 20_000 });
-    // A cluster connects to a node for its first lock there.
-    await assertSoon(store, ran, 'job').finally(anHourLater);
+    await useAndRest(store, routes).finally(anHourLater);
     for (const route of routes) t.after(route.fill());
     const releases = Array.from({ length: 5 }, () => store.release('job', 'nobody'));
     assert.deepEqual(await Promise.all(releases), Array(5).fill(false));

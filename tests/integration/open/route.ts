@@ -8,6 +8,8 @@ import { listenOnFreePort } from '../../support/servers/ports.js';
 export interface Route extends Omit<TcpProxy, typeof Symbol.asyncDispose> {
   /** The port of the server itself. */
   readonly target: number;
+  /** How many connections are open. */
+  readonly connections: number;
   /** Whether a client has named localhost in a TLS handshake. */
   readonly hasSeenName: boolean;
   /** Holds back all bytes, also on new connections, until the returned function is called. */
@@ -62,6 +64,9 @@ export async function startRoute(
   return {
     ...proxy,
     target,
+    get connections() {
+      return toServers.size;
+    },
     get hasSeenName() {
       return hasSeenName;
     },
