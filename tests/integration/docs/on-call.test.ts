@@ -17,6 +17,11 @@ const [program = ''] = shown(live, 'js');
 const worker = program
   .replace("'* * * * *'", "'* * * * * *'")
   .replace("timeout: '3s'", "$&, owner: 'web-3 pid 4711'");
+// The import ends only at Ctrl-C. If it ended with its lease, the worker could release the period before --break took it.
+const stuckWorker = `
+  const ctrlC = new AbortController();
+  process.once('SIGINT', () => ctrlC.abort());
+  ${worker.replace('sleep(100, undefined, { signal }', 'sleep(3_600_000, undefined, { signal: ctrlC.signal }')}`;
 const [listing, breaking, byHand = ''] = shown(onCall, 'console');
 const [alert] = shown('docs/status.md', 'sh');
 
@@ -45,7 +50,7 @@ async function follow(store: string): Promise<void> {
   await healthy.ends('SIGINT');
   assert.equal(await alertSays(), '');
 
-  await project.save('stuck.mjs', worker.replace('sleep(100', 'sleep(3_600_000'));
+  await project.save('stuck.mjs', stuckWorker);
   const stuck = project.start('stuck.mjs');
   // `run` is null for a moment: the worker takes the period first, and then records its attempt.
   const hangs = async () => (await status()).job.run?.state === 'running';
@@ -53,15 +58,18 @@ async function follow(store: string): Promise<void> {
   await passHours(store, 27);
   assert.equal(await alertSays(), 'import has not succeeded for 26 hours');
 
-  // The lease on the period is renewed a moment after that on the lock, so this waits for the second renewal.
-  await until(
-    'the owners are recorded',
-    async () => (await status()).locks[0].holders[0].heldFor > 7_000,
-  );
+  const { period } = (await status()).job.run;
+  // A lease gets its owner with its first renewal. The period may have been taken long after the lock.
+  let before = Infinity;
+  await until('the owners are recorded', async () => {
+    const { locks, periods } = await statusOf(['import', '--once', period], { store });
+    const isRenewed = periods[0].expiresIn > before + 100;
+    before = periods[0].expiresIn;
+    return isRenewed && locks[0].holders[0].owner;
+  });
   await project.type(listing);
   const history = (await project.run('dlock --status import')).split('\n').slice(-2).join('\n');
   assertPrinted(history.replace(/\d+d \d+h/, '1s'), shown(onCall, 'text')[0]);
-  const { period } = (await status()).job.run;
 
   // Typed too early, while the scheduled run still has the lock.
   let hasRun = false;
