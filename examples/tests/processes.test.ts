@@ -79,5 +79,6 @@ test('the hourly import gets its scheduled time, and finishes its run after SIGT
   });
   await once(server.stdout, 'data');
   server.kill('SIGTERM');
-  assert.match((await server).stdout, /^importing \S+\.000Z\nimported$/);
+  // If the signal is late, a second run has begun.
+  assert.match((await server).stdout, /^(importing \S+\.000Z\nimported(\n|$))+$/);
 });

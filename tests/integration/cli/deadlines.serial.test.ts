@@ -1,15 +1,18 @@
-/** Cases in which dlock has only half a second to act, so they need a machine that does not stall. */
+/** Cases in which dlock has a second or less to act, so they need a machine that does not stall. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
+import { eventually } from '../../../src/testing/fixture.js';
 import {
   assertLine,
+  blockingScript,
   dlock,
   fileStore,
   fresh,
   listenTo,
   needsLinux,
   running,
+  statusOf,
   stubbornScript,
 } from '../../support/command.js';
 import { startFaultyProxy } from '../../support/proxy/faulty.js';
@@ -72,4 +75,17 @@ test('a lock that is granted after a signal is released before dlock ends', asyn
   reply.letGo();
   assert.equal((await waiter).signal, 'SIGTERM');
   assert.equal((await dlock(args, { store: redis })).exitCode, 0);
+});
+
+test('a run that is refused names the holder', async () => {
+  const store = fileStore();
+  const { script, finish } = blockingScript();
+  const env = { DLOCK_OWNER: 'pod-7' };
+  const { started } = await running(['--ttl', '9s', 'job'], script, { store, env });
+  const hasOwner = async () => (await statusOf(['job'], { store })).locks[0].holders[0].owner;
+  await eventually('the owner shows', hasOwner);
+  const refused = await dlock(['job', '--', 'true'], { store });
+  assertLine(refused, /another process holds it \(pod-7\), so the command was not run/);
+  await finish();
+  await started;
 });

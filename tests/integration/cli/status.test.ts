@@ -23,7 +23,7 @@ import { startRedis } from '../../support/servers.js';
 const ownerIn = async (store: string) => (await statusOf([], { store })).locks[0]?.holders[0].owner;
 
 describe('--status', { concurrency: 3 }, () => {
-  test('a run that is refused or waits names the holder, as DLOCK_OWNER has it', async () => {
+  test('a run that waits names the holder, as DLOCK_OWNER has it', async () => {
     const store = fileStore();
     const { script, finish } = blockingScript();
     const { started } = await running(['--ttl', '9s', 'job'], script, {
@@ -33,8 +33,6 @@ describe('--status', { concurrency: 3 }, () => {
     await eventually('the owner shows', async () => (await ownerIn(store)) === 'pod-7', 60_000);
     const waiter = dlock(['-v', '--wait', '5m', 'job', '--', 'true'], { store });
     await listenTo(waiter)('another process holds it (pod-7)');
-    const refused = await dlock(['job', '--', 'true'], { store });
-    assertLine(refused, /another process holds it \(pod-7\), so the command was not run/);
     await finish();
     await Promise.all([started, waiter]);
   });

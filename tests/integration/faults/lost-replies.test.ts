@@ -99,6 +99,9 @@ function testLosses(kind: ProxiedClient): void {
     await using proxy = await scene.startProxy();
     await using mine = await open(proxy.ports, { ttl: hour, timeout: 500 });
     const holding = proxy.holdReply(protocol.acquire);
+    // After a stall, the attempt could otherwise time out and be released before the server is unreachable.
+    const release = mine.store.release.bind(mine.store);
+    mine.store.release = (...request) => holding.then(() => release(...request));
     const failed = assert.rejects(tryAcquire(mine.store, 'out of reach'), StoreError);
     await holding;
     proxy.refuse();

@@ -33,10 +33,9 @@ await eventually('it has TLS', async () => (await admin.query('SHOW ssl')).rows[
 const observer = new Pool({ connectionString: server.url, max: 1 });
 after(() => observer.end());
 
-async function countWaiting(application: string): Promise<number> {
-  const waiting =
-    "SELECT FROM pg_stat_activity WHERE application_name = $1 AND wait_event = 'SyncRep'";
-  return (await observer.query(waiting, [application])).rows.length;
+async function countWaiting(application: string, event = 'SyncRep'): Promise<number> {
+  const waiting = 'SELECT FROM pg_stat_activity WHERE application_name = $1 AND wait_event = $2';
+  return (await observer.query(waiting, [application, event])).rows.length;
 }
 
 const timeout = 2_000;
@@ -96,11 +95,13 @@ describe('a commit that waits for a standby is cancelled, and is no grant', {
   }
 
   test('a cancel request that arrives late ends no statement of the application', async (t) => {
-    const heldBack: (() => void)[] = [];
+    let deliver: (() => unknown) | undefined;
     let connections = 0;
     await using proxy = await startProxy(server.port, (link) => {
       if (++connections !== 2) return passOn(link);
-      link.client.once('data', (bytes) => heldBack.push(() => link.server.write(bytes)));
+      link.client.once('data', (bytes) => {
+        deliver = () => link.server.write(bytes);
+      });
     });
     const application = randomUUID();
     const pool = new Pool({
@@ -117,16 +118,14 @@ describe('a commit that waits for a standby is cancelled, and is no grant', {
     } = await observer.query('SELECT pid FROM pg_stat_activity WHERE application_name = $1', [
       application,
     ]);
-    const own = pool.query('SELECT pg_backend_pid() AS pid, pg_sleep(2)');
-    const sleeping =
-      "SELECT FROM pg_stat_activity WHERE application_name = $1 AND wait_event = 'PgSleep'";
-    await eventually(
-      'it runs',
-      async () => (await observer.query(sleeping, [application])).rows.length > 0,
-    );
-    heldBack[0]?.();
+    await admin.query('SELECT pg_advisory_lock(1)');
+    const own = pool.query('SELECT pg_backend_pid() AS pid, pg_advisory_xact_lock(1)');
+    await eventually('it runs', async () => (await countWaiting(application, 'advisory')) === 1);
+    await eventually('the cancel request is sent', () => deliver !== undefined);
+    deliver?.();
+    await eventually('the commit has ended', async () => (await countWaiting(application)) === 0);
+    await admin.query('SELECT pg_advisory_unlock(1)');
     assert.notEqual((await own).rows[0].pid, pid);
-    assert.equal(await countWaiting(application), 0);
   });
 });
 

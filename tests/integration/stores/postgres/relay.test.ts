@@ -99,7 +99,15 @@ describe('postgres: a lock that changes hands within a process', () => {
       await using _watch = await other.watch(name, () => {});
       const waiting = await other.acquire(name, next, 60_000, 10_000);
       assert.ok(!waiting.granted && waiting.placeFor);
-      const { released, attempt } = await pass(store, name, heir, named);
+      // Prolongs a reservation, which a stall between the release and the next statement would otherwise end.
+      await using prolonging = openStore(async (statement, send) => {
+        const answer = await send(statement);
+        await own.pool.query(
+          `UPDATE dlock_locks SET ends = ends + '1 min' WHERE name = 'dlock:${name}'`,
+        );
+        return answer;
+      });
+      const { released, attempt } = await pass(prolonging.store, name, heir, named);
       assert.equal(released, true);
       assert.equal(attempt.granted, named === heir);
       if (named) assert.equal(await store.release(name, heir), true);

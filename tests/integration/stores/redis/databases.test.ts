@@ -18,7 +18,6 @@ import { startSentinelGroup } from '../../../support/servers/sentinel.js';
 import { startRedis } from '../../../support/servers.js';
 
 const ignore = () => {};
-const timeout = 1_000;
 const server = await startRedis();
 after(() => server.stop());
 
@@ -48,22 +47,24 @@ async function sceneOf(user: string, port = server.port) {
 }
 
 type Scene = Awaited<ReturnType<typeof sceneOf>>;
-type Open = (scene: Scene) => Promise<AsyncDisposable & { store: LockStore }>;
+/** Makes stores over the same client. */
+type Stores = { createStore(options?: { timeout: number }): LockStore };
+type Open = (scene: Scene) => Promise<AsyncDisposable & Stores>;
 
 const single =
   (open: (url: string) => Promise<OpeningClient>): Open =>
-  async ({ url }) => {
-    const client = await connected(open(url));
-    return { ...client, store: client.createStore({ timeout }) };
-  };
+  ({ url }) =>
+    connected(open(url));
 
 const pool =
   (create: unknown): Open =>
   async ({ url }) => {
     const client = (create as typeof createClientPool)({ url }, { minimum: 2, maximum: 2 });
     await client.on('error', ignore).connect();
-    const store = new RedisStore(client, { timeout });
-    return { store, [Symbol.asyncDispose]: async () => client.destroy() };
+    return {
+      createStore: (options) => new RedisStore(client, options),
+      [Symbol.asyncDispose]: async () => client.destroy(),
+    };
   };
 
 const { 'memcache-client': _, glide: __, ...singles } = clients;
@@ -73,8 +74,10 @@ const ways: Record<string, Open> = {
   'a pool of node-redis 5': pool(createClientPool5),
   async GLIDE({ credentials }) {
     const client = await openGlide(server.url, { credentials, databaseId: 3 });
-    const store = new GlideStore(client, { timeout });
-    return { store, [Symbol.asyncDispose]: async () => client.close() };
+    return {
+      createStore: (options) => new GlideStore(client, options),
+      [Symbol.asyncDispose]: async () => client.close(),
+    };
   },
 };
 
@@ -93,16 +96,18 @@ async function disconnectDuringAttempts(store: LockStore, name: string, scene: S
 }
 
 /** @param name of a lock that is held. */
-async function assertStaysInDatabase(store: LockStore, name: string, scene: Scene) {
+async function assertStaysInDatabase(client: Stores, name: string, scene: Scene) {
+  // Only the requests that may fail have a short timeout.
+  const [store, impatient] = [client.createStore(), client.createStore({ timeout: 1_000 })];
   assert.equal(await tryAcquire(store, name), null);
   await scene.allow('-select');
-  const attempts = await disconnectDuringAttempts(store, name, scene);
+  const attempts = await disconnectDuringAttempts(impatient, name, scene);
   await eventually('SELECT was refused', scene.isRefused);
-  await assert.rejects(tryAcquire(store, `${name} later`), StoreError);
+  await assert.rejects(tryAcquire(impatient, `${name} later`), StoreError);
   assert.ok(!(await scene.keysInZero()).some((key) => key.endsWith('later')));
   await scene.allow('+select');
   await eventually('the store answers again', () =>
-    tryAcquire(store, name).then(
+    tryAcquire(impatient, name).then(
       (lease) => lease === null,
       () => false,
     ),
@@ -118,7 +123,7 @@ describe('after a reconnection whose SELECT is refused', { concurrency: 3 }, () 
       const name = way.replaceAll(' ', '-');
       await using scene = await sceneOf(name);
       await using client = await open(scene);
-      await assertStaysInDatabase(client.store, name, scene);
+      await assertStaysInDatabase(client, name, scene);
     });
   }
 });

@@ -145,8 +145,9 @@ describe("GlideStore: GLIDE's requestTimeout", () => {
     await server.kill();
     await assert.rejects(tryAcquire(store, 'away'), StoreError);
     await server.restart();
+    const patient = new GlideStore(client);
     await eventually('the server is used again', async () => {
-      const lease = await tryAcquire(store, 'away').catch(() => null);
+      const lease = await tryAcquire(patient, 'away').catch(() => null);
       return (await lease?.release()) === true;
     });
   });
