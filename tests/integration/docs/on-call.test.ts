@@ -59,7 +59,7 @@ async function follow(store: string): Promise<void> {
   assert.equal(await alertSays(), 'import has not succeeded for 26 hours');
 
   const { period } = (await status()).job.run;
-  // A lease gets its owner with its first renewal. The period may have been taken long after the lock.
+  // A lease gets its owner with its first renewal. `--status` names no owner for a period, but shows when its expiry moves.
   let before = Infinity;
   await until('the owners are recorded', async () => {
     const { locks, periods } = await statusOf(['import', '--once', period], { store });

@@ -97,8 +97,8 @@ function anHourLater(): Promise<void> {
 }
 
 /**
- * Uses the store, and waits until nothing is on its way. An answer that arrived after the jump would end the silence:
- * etcd revokes a lease in the background, and a pool may still be opening a second connection.
+ * Uses the store, and waits until it is idle. etcd revokes a lease in the background, and that answer would end the
+ * silence. A pool may still be opening a second connection, and opens no other while that login hangs.
  */
 async function useAndRest(store: LockStore, [route]: Backend['routes']): Promise<void> {
   // A cluster connects to a node for its first lock there.

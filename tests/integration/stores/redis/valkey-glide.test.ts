@@ -8,7 +8,13 @@ import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
 import { execa } from 'execa';
 import { createClient } from 'redis';
-import { assertTaken, eventually, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
+import {
+  assertTaken,
+  eventually,
+  isFree,
+  takeWhenFree,
+  thief,
+} from '../../../../src/testing/fixture.js';
 import { openGlide as openHasty } from '../../../support/glide.js';
 import { sharedRedis, startRedis } from '../../../support/servers.js';
 import { compile } from '../../../support/workers.js';
@@ -145,11 +151,7 @@ describe("GlideStore: GLIDE's requestTimeout", () => {
     await server.kill();
     await assert.rejects(tryAcquire(store, 'away'), StoreError);
     await server.restart();
-    const patient = new GlideStore(client);
-    await eventually('the server is used again', async () => {
-      const lease = await tryAcquire(patient, 'away').catch(() => null);
-      return (await lease?.release()) === true;
-    });
+    await eventually('the server is used again', () => isFree(store, 'away').catch(() => false));
   });
 });
 
