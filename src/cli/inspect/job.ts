@@ -21,17 +21,19 @@ interface Run {
 /**
  * Resolves to null if the store has no record of such a job.
  *
- * @param period the run whose attempts are read.
+ * @param periods the first of these that has an attempt is the run. A held period may have none: an audit takes a
+ * period for a moment, and a runner takes it before it records its attempt.
  */
 export async function readJob(
   survey: Survey,
   store: Pick<LockStore, 'maxTtl'>,
   name: string,
-  period: string | undefined,
+  periods: readonly string[],
 ): Promise<Job | null> {
   const [success] = (await survey.lock(lastRecord(name, 'success'))).holders;
   const [failure] = (await survey.lock(lastRecord(name, 'failure'))).holders;
-  const run = period === undefined ? null : await readRun(survey, name, period);
+  let run: Run | null = null;
+  for (const period of periods) run ??= await readRun(survey, name, period);
   if (!success && !failure && !run) return null;
   const ageOf = (expiresIn: number | undefined) =>
     expiresIn === undefined ? null : Math.max(0, Math.round(historyLife(store) - expiresIn));

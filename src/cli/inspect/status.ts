@@ -51,8 +51,10 @@ async function readOne(
   const transactions = await survey.transactions(name, period);
   for (const each of transactions) survey.note(aboutTransaction(each));
   const periods = found.periods.map(periodOf);
-  const running = periods.findLast(({ state }) => state === 'running');
-  const job = await readJob(survey, store, name, period ?? running?.period ?? found.latestBegun);
+  const running = periods.filter(({ state }) => state === 'running');
+  const candidates = running.map((each) => each.period).reverse();
+  if (found.latestBegun !== undefined) candidates.push(found.latestBegun);
+  const job = await readJob(survey, store, name, period === undefined ? candidates : [period]);
   const isKnown = job || lock.isForeign || transactions.length > 0;
   if (!isKnown && ![lock, ...found.periods].some(isInUse)) survey.notePlace('found nothing');
   return { locks: [lock], periods, job };

@@ -6,7 +6,7 @@ import { describe, test } from 'node:test';
 import { openStore } from 'dlock-js/open';
 import { schedule } from 'dlock-js/schedule';
 import { execa } from 'execa';
-import { doneToken } from '../../../src/base/names.js';
+import { doneToken, periodLock } from '../../../src/base/names.js';
 import { historyLife, lastRecord } from '../../../src/schedule/format.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { cli, dlock, fileStore, fresh, root, statusOf } from '../../support/command.js';
@@ -46,6 +46,29 @@ describe('--status of a scheduled job', { concurrency: 2 }, () => {
     const [headings, row] = `${stdout}`.split('\n').slice(-3);
     assert.match(`${headings}`, /^LAST SUCCESS +LAST FAILURE +LATEST RUN +ATTEMPTS +STATE$/);
     assert.match(`${row}`, new RegExp(`^((\\d+m )?\\d+s ago +){2}${period} +2 +done$`));
+  });
+
+  test('a period that is held without an attempt does not hide the latest run', async () => {
+    const how = { store: fileStore() };
+    const runNow = async () => (await statusOf(['import'], how)).job.run;
+    await using store = await openStore(how.store, { ttl: '5m', timeout: '1m' });
+    // A server holds a period in this way while it checks whether that run was missed.
+    const later = periodLock('import', '9999-01-01T00:00:00Z');
+    assert.ok((await store.acquire(later, 'audit', hour)).granted);
+    let finish: (() => void) | undefined;
+    const body = () => new Promise<void>((resolve) => (finish = resolve));
+    await using job = schedule(store, 'import', '0 0 1 1 *', body);
+    using _ = { [Symbol.dispose]: () => finish?.() };
+    const time = job.next as Date;
+    const period = time.toISOString().replace('.000', '');
+
+    const run = job.run(time);
+    await eventually('the attempt runs', () => finish !== undefined, 60_000);
+    assert.deepEqual(await runNow(), { period, attempts: 1, state: 'running' });
+    finish?.();
+    await run;
+    await job.stop();
+    assert.deepEqual(await runNow(), { period, attempts: 1, state: 'done' });
   });
 
   test('the alert of the manual is silent only after a recent success', async () => {
