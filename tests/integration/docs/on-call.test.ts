@@ -22,7 +22,7 @@ const stuckWorker = `
   const ctrlC = new AbortController();
   process.once('SIGINT', () => ctrlC.abort());
   ${worker.replace('sleep(100, undefined, { signal }', 'sleep(3_600_000, undefined, { signal: ctrlC.signal }')}`;
-const [listing, breaking, byHand = ''] = shown(onCall, 'console');
+const [listing, breaking = '', byHand = ''] = shown(onCall, 'console');
 const [alert] = shown('docs/status.md', 'sh');
 
 describe('a night on call', { concurrency: true }, () => {
@@ -52,8 +52,7 @@ async function follow(store: string): Promise<void> {
 
   await project.save('stuck.mjs', stuckWorker);
   const stuck = project.start('stuck.mjs');
-  // `run` is null for a moment: the worker takes the period first, and then records its attempt.
-  const hangs = async () => (await status()).job.run?.state === 'running';
+  const hangs = async () => (await status()).job.run.state === 'running';
   await until('the import hangs', hangs);
   await passHours(store, 27);
   assert.equal(await alertSays(), 'import has not succeeded for 26 hours');
@@ -77,7 +76,11 @@ async function follow(store: string): Promise<void> {
   await until('the run by hand waits', async () => hasRun || (await status()).locks[0].waiting > 0);
   assert.equal(hasRun, false);
 
-  await project.type(breaking);
+  // A run is due each second here, so --break may also take a later period that the worker is just checking.
+  const [command = '', ...expected] = breaking.slice('$ '.length).split('\n');
+  const lines = (await project.run(command)).split('\n');
+  const isAboutRun = (line: string) => !line.includes('took the period') || line.includes(period);
+  assertPrinted(lines.filter(isAboutRun).join('\n'), expected.join('\n'));
   await until('the worker has lost its lease', () => stuck.logged().includes('is lost'));
   await Promise.all([stuck.ends('SIGINT'), madeUp]);
   assert.equal(await alertSays(), '');
