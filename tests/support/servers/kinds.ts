@@ -2,6 +2,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { cp, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import { initialData } from './cache.js';
 import { locate } from './install.js';
@@ -21,7 +22,7 @@ export interface ServerKind {
   readonly debianPackage: string;
   /** The directory in which the data directory is created. Default: the temporary directory. */
   readonly folderIn?: string | undefined;
-  /** Prepares the data directory. */
+  /** Runs before the first start of a local process, for example to fill the data directory. */
   prepare?(folder: string): Promise<void>;
   /**
    * The arguments that make it listen there, and run as the current user.
@@ -52,6 +53,19 @@ export const redis: ServerKind = {
   isUp: (port, processId) => answers(port, 'INFO server', /^process_id:(\d+)/m, processId),
 };
 
+/**
+ * Memcached reads the monotonic clock once a second, about a millisecond later each time. When that moment passes a full
+ * second, its clock skips one, and a reservation can end at once. The tests of the queue need a reservation to last. A
+ * server that starts in the first half of a second does not skip for several minutes.
+ */
+async function untilEarlyInSecond(): Promise<void> {
+  for (;;) {
+    const milliseconds = process.hrtime()[1] / 1e6;
+    if (milliseconds < 500) return;
+    await sleep(1_000 - milliseconds);
+  }
+}
+
 export const memcached: ServerKind = {
   name: 'Memcached',
   variable: 'DLOCK_TEST_MEMCACHED',
@@ -60,6 +74,7 @@ export const memcached: ServerKind = {
   containerPort: 11211,
   program: 'memcached',
   debianPackage: 'memcached',
+  prepare: untilEarlyInSecond,
   // As root, it requires a user. Otherwise it ignores this option.
   arguments: (host, port) => `-l ${host} -p ${port} -U 0 -u root`.split(' '),
   isUp: (port, processId) => answers(port, 'stats', /^STAT pid (\d+)/m, processId),
