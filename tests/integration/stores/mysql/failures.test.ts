@@ -85,13 +85,14 @@ describe('mysql: a session', { concurrency: 2 }, () => {
   for (const setting of [...everywhere, ...(isMariaDb ? inMariaDb : [])]) {
     test(`with ${setting} can acquire, extend and release locks`, async () => {
       const name = `\\' OR "1" = '1 ${setting}`;
-      await passThrough(new MysqlStore(connectWith(`SET SESSION ${setting}`)), name);
+      await using client = connectWith(`SET SESSION ${setting}`);
+      await passThrough(new MysqlStore(client), name);
     });
   }
 
   for (const level of ['READ UNCOMMITTED', 'READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE']) {
     test(`at the isolation level ${level} competes for a lock without errors`, async () => {
-      const client = connectWith(`SET SESSION TRANSACTION ISOLATION LEVEL ${level}`);
+      await using client = connectWith(`SET SESSION TRANSACTION ISOLATION LEVEL ${level}`);
       const contended = new MysqlStore(client);
       const contend = async (token: string) => {
         for (let round = 0; round < 10; round++) {
@@ -118,7 +119,8 @@ describe('mysql: a client', () => {
   ];
   for (const setting of settings) {
     test(`mysql2 with ${inspect(setting, { breakLength: Infinity })}`, async () => {
-      await passThrough(new MysqlStore(database.connect(setting)), 'settings');
+      await using client = database.connect(setting);
+      await passThrough(new MysqlStore(client), 'settings');
     });
   }
 
@@ -168,9 +170,9 @@ describe('mysql: a client', () => {
 });
 
 describe('mysql: of twenty concurrent requests', () => {
+  const stores = Array.from({ length: 4 }, () => new MysqlStore(database.connect()));
   for (const state of ['new', 'released', 'expired']) {
     test(`one gets a lock that is ${state}`, async () => {
-      const stores = Array.from({ length: 4 }, () => new MysqlStore(database.connect()));
       for (let round = 0; round < 5; round++) {
         const name = `${state} ${round}`;
         if (state !== 'new') await store.acquire(name, 'before', state === 'expired' ? 1 : 60_000);
