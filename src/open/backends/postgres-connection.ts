@@ -27,7 +27,12 @@ export class PostgresConnection implements SqlConnection {
     this.#login = login;
   }
 
+  /**
+   * Throws after a cancel request. The server confirms a cancelled CREATE TABLE, so the pool would send the next
+   * statement, and nothing would cancel that one.
+   */
   get query(): Client['query'] {
+    if (this.#messenger) throw new Error('the statement has been cancelled');
     return this.#client.query.bind(this.#client);
   }
 
@@ -57,7 +62,7 @@ export class PostgresConnection implements SqlConnection {
 
   /** Both statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail. */
   createTable(statement: string): Promise<unknown> {
-    return this.#client.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${statement}`);
+    return this.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${statement}`);
   }
 
   async end(): Promise<void> {

@@ -8,7 +8,7 @@ import { openStore } from 'dlock-js/open';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Client, Pool } from 'pg';
 import { eventually } from '../../../../src/testing/fixture.js';
-import { passOn, startProxy } from '../../../support/proxy/proxy.js';
+import { type Link, passOn, startProxy } from '../../../support/proxy/proxy.js';
 import { startPgBouncer } from '../../../support/servers/pgbouncer.js';
 import { startPostgres } from '../../../support/servers/postgres.js';
 import { selfSigned } from '../../../support/servers/tls.js';
@@ -18,6 +18,7 @@ const admin = new Client({ connectionString: server.url, options: '-c synchronou
 await admin.connect();
 after(() => admin.end());
 await admin.query(schema());
+await admin.query('CREATE DATABASE empty');
 const { files } = await selfSigned();
 for (const [name, file] of Object.entries({
   'server.crt': files.certificate,
@@ -93,6 +94,24 @@ describe('a commit that waits for a standby is cancelled, and is no grant', {
       });
     }
   }
+
+  test('no statement follows a CREATE TABLE that has been cancelled', async () => {
+    const links: Link[] = [];
+    await using proxy = await startProxy(server.port, (link) => {
+      // The store does not learn that its cancel request is through, so the statement's answer comes first.
+      if (links.push(link) === 2) link.client.pipe(link.server);
+      else passOn(link);
+    });
+    const application = randomUUID();
+    const url = new URL(`empty?application_name=${application}&sslmode=disable`, server.url);
+    url.port = `${proxy.port}`;
+    await using store = await openStore(url.href, { timeout });
+    const failed = assert.rejects(store.acquire('job', 'token', 60_000), /no answer/);
+    await eventually('the commit waits', async () => (await countWaiting(application)) === 1);
+    await failed;
+    await eventually('the store has closed the connection', () => links[0]?.client.closed === true);
+    await eventually('nothing waits', async () => (await countWaiting(application)) === 0);
+  });
 
   test('a cancel request that arrives late ends no statement of the application', async (t) => {
     let deliver: (() => unknown) | undefined;
