@@ -60,6 +60,7 @@ export class Orphans {
       // The server was frozen for longer than the ttl. When it granted the lock, nobody repeated the release any more.
       (last !== undefined && last.at - last.received >= last.ttl) ||
       this.#isOnlyReserved(server, token) ||
+      this.#wasExtendedLate(server, token) ||
       this.#staysAsAsked(name, token) ||
       this.#cameAfterHandover(server, token) ||
       this.#missedHandover(server, token) ||
@@ -79,6 +80,15 @@ export class Orphans {
     );
     if (!asked?.patience || server.lastSuccess(token, 'acquire')) return false;
     return asked.at + asked.patience * grace <= this.#world.now;
+  }
+
+  /**
+   * Whether an extension reached the server after its `timeout`. The process repeats a failed release only for as long
+   * as a punctual extension could keep the lock. It costs the others one ttl: see "Not promised" in docs/guarantees.md.
+   */
+  #wasExtendedLate(server: SimulatedServer, token: string): boolean {
+    const { received = 0, timesOutAt = Infinity } = server.lastSuccess(token) ?? {};
+    return received > timesOutAt;
   }
 
   /**

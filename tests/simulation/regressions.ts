@@ -759,6 +759,35 @@ export const regressions: readonly { readonly title: string; readonly script: An
       ],
     },
   },
+  {
+    title: 'an extension arrives long after its timeout, and no release reaches the server',
+    script: {
+      seed: 1_856_777_999,
+      server: { ...server, timeout: 100, step: 1_000 },
+      processes: [
+        steady,
+        steady,
+        {
+          ...steady,
+          ordered: true,
+          maxAttemptsInFlight: 1,
+          fates: [
+            atOnce,
+            { kind: 'delivered', there: 319, back: 3 },
+            { kind: 'reply lost', there: 0, fails: 0 },
+            atOnce,
+            { kind: 'reply lost', there: 0, fails: 0 },
+          ],
+        },
+      ],
+      steps: [
+        { after: 0, process: 2, action: once(0, 150) },
+        { after: 12, process: 0, action: { ...take, wait: 2_000, abortAfter: 25 } },
+        { after: 55, process: 0, action: take },
+        { after: 35, process: 0, action: { do: 'cut', share: 0 } },
+      ],
+    },
+  },
   ...fleetRegressions,
 ];
 

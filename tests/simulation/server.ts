@@ -20,6 +20,8 @@ export interface Request {
   readonly call?: (news: News) => boolean;
   /** For a release: the token with which another caller of the same process asks next. */
   readonly heir?: string | undefined;
+  /** For an extension: when its `timeout` ends, in true time. */
+  readonly timesOutAt?: number;
 }
 
 export interface ServerTraits {

@@ -119,7 +119,8 @@ export class Wire implements LockStore {
   }
 
   extend(name: string, token: string, ttl: number): Promise<boolean> {
-    return this.#send({ operation: 'extend', name, token, ttl });
+    const timesOutAt = this.#world.now + this.timeout;
+    return this.#send({ operation: 'extend', name, token, ttl, timesOutAt });
   }
 
   release(name: string, token: string, heir?: string): Promise<boolean> {
