@@ -81,6 +81,9 @@ export interface LockStore {
    * `acquire`. `limit` is what this caller allows: a whole number of at least 2, or `Infinity`. In all else it works as
    * `acquire` does. One token always uses the same of the two methods; `extend` and `release` work for both.
    *
+   * If a holder repeats its request, it keeps its expiry, but may get a new, higher fence. So a store need not keep the
+   * fence of each holder.
+   *
    * Each holder has an expiry of its own, and `retryAfter` is the time until the first of them expires. There is one
    * queue for all callers. While others are in it, a new request is refused even if there is room. One exception: if
    * nobody holds the lock, and it is not reserved, the request is granted at once, since those in the queue may be

@@ -91,6 +91,9 @@ local clock = call('TIME') ${mint}`);
  *
  * A free lock that is not reserved is granted at once, even if others are in the queue: they may be dead.
  *
+ * Unlike in `QueuedLock`, a token that already shares the lock gets a new fence: Redis keeps only the last one, which
+ * may belong to another holder.
+ *
  * `refuse` begins with a SET that never changes anything: it fails on a replica, whose data may be long out of date.
  */
 export const acquireScript = script(`

@@ -1,4 +1,4 @@
-/** Cases about repeated requests: they must change nothing, and get the same answer. */
+/** Cases about repeated requests: they must succeed again, and a repeated acquire must keep the expiry. */
 import assert from 'node:assert/strict';
 import type { LockStore } from 'dlock-js';
 import { type Case, short } from '../fixture.js';
