@@ -200,6 +200,26 @@ test('the order of the grants follows from the fences, not from the times at whi
   assert.deepEqual(violations({ last, c, d }), ['limit: c, d > last']);
 });
 
+test('after a repeated request, a lease may have been granted before others with lower fences', () => {
+  const a = [shares(2), granted(1, 10)];
+  const b = [shares(2), granted(2, 11)];
+  const reader = [shares(), granted(3, 13)];
+  const first = granted(4, 14);
+  const again = { ...first, repeated: true };
+  assert.deepEqual(violations({ a, b, reader, c: [shares(3), again] }), []);
+  assert.deepEqual(violations({ a, b, reader, c: [shares(3), first] }), [
+    'limit: a, b, reader > c',
+  ]);
+  assert.deepEqual(violations({ a, b, reader, c: [shares(2), again] }), ['limit: a, b > c']);
+});
+
+test('a repeated request does not excuse a lease with a higher fence', () => {
+  const a = [shares(), { ...granted(1, 10), repeated: true }];
+  const b = [shares(), granted(2, 11)];
+  const two = [shares(2), granted(3, 12)];
+  assert.deepEqual(violations({ a, b, two }), ['limit: a, b > two']);
+});
+
 test('without fences, the leases are correct if any order of their grants is', () => {
   const ofLimits = (...limits: number[]) =>
     Object.fromEntries(

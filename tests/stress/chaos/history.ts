@@ -11,6 +11,8 @@ export interface SeenLease {
   /** How many may hold the lock at once. 1: the lock is exclusive. */
   readonly limit: number;
   readonly fence: number | undefined;
+  /** An earlier request may already have got this shared lease, with a lower fence. */
+  readonly repeated?: boolean | undefined;
   readonly requested: number;
   /** When the worker received it. */
   readonly granted: number;
@@ -52,12 +54,13 @@ export function gatherHistory(journals: Iterable<[worker: string, Iterable<Entry
         requests.set(entry.attempt, entry);
       } else if (entry.event === 'granted') {
         const { lock, limit, at: requested } = found(requests, entry);
-        const { at: granted, until: end, fence } = entry;
+        const { at: granted, until: end, fence, repeated } = entry;
         seen.set(entry.attempt, {
           worker,
           lock,
           limit: limit ?? Infinity,
           fence,
+          repeated,
           requested,
           granted,
           end,
@@ -145,8 +148,7 @@ function wasValid({ granted, end }: Readonly<SeenLease>): boolean {
 
 /**
  * Checks the limits of leases that are valid together. They were also valid when the store granted the last of them, so
- * the nth grant needs a limit of at least n. The fences show the order of the grants. Without fences, it is enough if
- * any order is possible.
+ * the nth grant needs a limit of at least n.
  */
 function judgeTogether(
   lease: Readonly<SeenLease>,
@@ -156,9 +158,8 @@ function judgeTogether(
   const violations: Violation[] = [];
   const alone = beside.filter(({ limit }) => limit === 1 || lease.limit === 1);
   if (alone.length > 0) violations.push({ rule: 'overlap', earlier: alone, later: lease });
-  const order = [...beside, lease]
-    .filter(({ limit }) => limit > 1)
-    .sort((a, b) => (fenced ? (a.fence ?? 0) - (b.fence ?? 0) : a.limit - b.limit));
+  const shared = [...beside, lease].filter(({ limit }) => limit > 1);
+  const order = bestOrder(shared, { fenced });
   for (const [index, later] of order.entries()) {
     // Violations from before this lease have already been reported.
     const isNew = order.indexOf(lease) <= index;
@@ -166,6 +167,27 @@ function judgeTogether(
     violations.push({ rule: 'limit', earlier: order.slice(0, index), later });
   }
   return violations;
+}
+
+/**
+ * Of the orders in which the store may have granted these leases, the one with the largest limits last.
+ *
+ * A lease was granted after all leases with lower fences, unless its request was repeated: Redis then gives it a new
+ * fence, above those of the holders that joined in between. Without fences, any order is possible.
+ */
+function bestOrder(
+  leases: readonly Readonly<SeenLease>[],
+  { fenced }: { fenced: boolean },
+): Readonly<SeenLease>[] {
+  const left = leases.toSorted((a, b) => (a.fence ?? 0) - (b.fence ?? 0));
+  const order: Readonly<SeenLease>[] = [];
+  while (left.length > 0) {
+    const lastCertain = left.findLastIndex(({ repeated }) => fenced && !repeated);
+    const mayBeLast = left.slice(Math.max(0, lastCertain));
+    const last = mayBeLast.reduce((a, b) => (b.limit >= a.limit ? b : a));
+    order.unshift(...left.splice(left.indexOf(last), 1));
+  }
+  return order;
 }
 
 /** Checks the fences of one lock. All must differ. Shared leases may reach their workers in any order. */

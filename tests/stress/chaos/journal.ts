@@ -21,8 +21,13 @@ import { openSync, writeSync } from 'node:fs';
  */
 export type Entry = { readonly at: number; readonly attempt: number } & (
   | { readonly event: 'requested'; readonly lock: string; readonly limit: number | null }
-  /** `until`: the deadline that the lease reports. */
-  | { readonly event: 'granted'; readonly until: number; readonly fence?: number | undefined }
+  /** `until`: the deadline that the lease reports. `repeated`: an earlier request may already have got this shared lease. */
+  | {
+      readonly event: 'granted';
+      readonly until: number;
+      readonly fence?: number | undefined;
+      readonly repeated?: boolean;
+    }
   | { readonly event: 'renewed'; readonly until: number }
   /** The lease was still held at that time, and is now being released. */
   | { readonly event: 'released' }

@@ -39,7 +39,28 @@ const orders = JSON.parse(process.argv[2] ?? '') as Orders;
 const { ttl } = orders;
 const journal = new Journal(orders.journal);
 const { store: opened } = await connectStore(orders.url, orders.timeout);
-const store = altered(opened, { timeout: orders.timeout });
+const acquireShared = opened.acquireShared?.bind(opened);
+const store = altered(opened, {
+  timeout: orders.timeout,
+  acquireShared: acquireShared && countingGrants(acquireShared),
+});
+
+/**
+ * For each token, the number of its shared requests that the store may have granted: all except the refused ones. The
+ * client must not repeat requests by itself, as ioredis does.
+ */
+const possibleGrants = new Map<string, number>();
+
+function countingGrants(send: NonNullable<typeof acquireShared>): typeof send {
+  return async (lock, token, ...terms) => {
+    const add = (count: number) =>
+      possibleGrants.set(token, (possibleGrants.get(token) ?? 0) + count);
+    add(1);
+    const answer = await send(lock, token, ...terms);
+    if (!answer.granted) add(-1);
+    return answer;
+  };
+}
 
 /** The leases of this process, by the names that events have for them. */
 const held = new Map<string, { lease: Lease; attempt: number }>();
@@ -96,7 +117,8 @@ async function attempt(lock: string, limit: number): Promise<void> {
 async function hold(lease: Lease, attempt: number): Promise<void> {
   const granted = commonTime();
   const until = granted + lease.remaining;
-  journal.write({ event: 'granted', at: granted, attempt, until, fence: lease.fence });
+  const repeated = (possibleGrants.get(lease.token) ?? 0) > 1;
+  journal.write({ event: 'granted', at: granted, attempt, until, fence: lease.fence, repeated });
   let seen = granted;
   const tellLoss = () => journal.write({ event: 'lost', at: commonTime(), attempt, seen });
   if (lease.signal.aborted) tellLoss();
