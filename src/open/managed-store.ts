@@ -1,5 +1,6 @@
 /** The store that `openStore` returns. It passes requests on to its current client, and explains their errors. */
 import { asyncDispose } from '../base/dispose.js';
+import type { LockCounter } from '../base/lock-counter.js';
 import { within } from '../base/time-limit.js';
 import { type LockStore, type News, type Query, settled } from '../index.js';
 import { withRemedy } from './advice.js';
@@ -28,6 +29,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
   readonly release: LockStore['release'];
   readonly record: LockStore['record'];
   readonly watch: LockStore['watch'];
+  readonly dlockCounter: LockCounter | undefined;
   readonly #driver: Driver;
   readonly #secrets: readonly string[] | undefined;
   readonly #connector: Connector;
@@ -48,6 +50,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     this.limits = template.limits;
     this.sharesRefusals = template.sharesRefusals;
     this.ownerLabel = template.ownerLabel;
+    this.dlockCounter = driver.counter;
     this.acquire = this.#forward('acquire');
     this.acquireShared = this.#forward('acquireShared');
     this.extend = this.#forward('extend');
@@ -62,7 +65,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
 
   get connected(): boolean | undefined {
     const { connection } = this.#connector;
-    const isOpen = connection && !this.#isClosed && connection.pool?.isConnected !== false;
+    const isOpen = connection && !this.#isClosed && !connection.pool?.isOffline;
     return isOpen ? connection.store.connected : false;
   }
 

@@ -22,6 +22,9 @@ const scheme: Scheme = {
 
 const sdk = '@aws-sdk/client-dynamodb';
 
+/** The same limit as in the SDK. */
+const mostSockets = 50;
+
 /** Sends the HTTP requests of a client. */
 interface Handler {
   handle(request: unknown, options?: { readonly abortSignal?: AbortSignal }): Promise<unknown>;
@@ -62,7 +65,7 @@ export const dynamodb: Backend = {
     const signed = { credentials: credentialSource.config.credentials };
     const createPinger = (requestHandler: object) =>
       createClient({ ...signed, requestHandler, maxAttempts: 1 });
-    const settings = { ...generousSizes, timeout, connectTimeout };
+    const settings = { ...generousSizes(mostSockets), timeout, connectTimeout };
     const pool = new Pool(() => new DynamoConnection(createPinger, table), settings);
     const client = createClient({ ...signed, requestHandler: handlerOver(pool) });
     const store = new DynamoStore(client, { table, ttl, timeout, owner });

@@ -37,10 +37,8 @@ export const etcd: Backend = {
     const { EtcdStore } = await import('../../stores/etcd/index.js');
     const options = { prefix, ttl, timeout, owner, user, password, tls };
     const store = new EtcdStore(endpoints, options);
-    return permanent(
-      { store, server: { kind: 'etcd', endpoints, options } },
-      store.keepConnections(),
-    );
+    const close = () => store.closeConnections();
+    return permanent({ store, server: { kind: 'etcd', endpoints, options } }, close);
   },
 };
 

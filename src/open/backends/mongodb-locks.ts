@@ -48,12 +48,14 @@ export class MongoLocks implements MongoCollection, Probe {
     const available = countIdle(client);
     // It at most doubles in one step, since a login costs the server more than a request.
     this.#pool = new Pool(() => place, {
-      ...generousSizes,
+      ...generousSizes(client.options.maxPoolSize),
       growth: 1,
       timeout,
       connectTimeout,
       available,
     });
+    // The driver keeps its connections while it is idle, so the last place stays, too.
+    this.#pool.countLocks(1);
   }
 
   findOneAndUpdate(filter: object, update: object[], options: object): Promise<unknown> {

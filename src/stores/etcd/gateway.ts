@@ -53,13 +53,11 @@ export class Gateway {
   }
 
   get obstacle(): string | undefined {
-    return this.#endpoint.obstacle;
+    return this.#endpoint.pool.obstacle;
   }
 
-  /** See `keepConnections` of the store. */
-  keepConnections(): () => Promise<unknown> {
-    const closers = this.#endpoints.map((endpoint) => endpoint.keepConnections());
-    return () => Promise.all(closers.map((close) => close()));
+  get pools(): Transport['pool'][] {
+    return this.#endpoints.map(({ pool }) => pool);
   }
 
   /**

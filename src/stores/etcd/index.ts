@@ -5,6 +5,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { WithDurations } from '../../base/duration.js';
+import { combined, type LockCounter } from '../../base/lock-counter.js';
 import type { Attempt, LeaseOwner, LockStore, News } from '../../store.js';
 import { BusyError } from '../shared/busy.js';
 import { ownerRecord } from '../shared/owner.js';
@@ -31,8 +32,9 @@ const mostRounds = 10;
  * fence is the revision of the cluster.
  *
  * etcd rounds a ttl up to whole seconds, usually to at least two. When another node becomes the leader, the ttl of each
- * lease starts again. The store opens its own connections, and closes them after a minute without use. They do not keep
- * the process alive. For each lock that a process waits for, the store has one more connection, which wakes it.
+ * lease starts again. The store opens its own connections, and closes them after 30 seconds without use. One stays while
+ * the process holds or waits for a lock. They do not keep the process alive. For each lock that a process waits for, the
+ * store has one more connection, which wakes it.
  */
 export class EtcdStore implements LockStore {
   readonly ttl: number;
@@ -42,6 +44,8 @@ export class EtcdStore implements LockStore {
   /** Each needs a connection, and writes to the disks of the cluster. */
   readonly maxAttemptsInFlight: number = 64;
   readonly sharesRefusals: boolean = true;
+  /** @internal */
+  readonly dlockCounter: LockCounter;
   readonly #prefix: string;
   readonly #mailbox = randomBytes(8).toString('hex');
   readonly #gateway: Gateway;
@@ -64,6 +68,7 @@ export class EtcdStore implements LockStore {
     this.#prefix = prefix;
     const gateway = new Gateway(urls, { timeout, tls, credentials });
     this.#gateway = gateway;
+    this.dlockCounter = combined(gateway.pools);
     this.#leases = new EtcdLeases(gateway);
     const access = { gateway, leases: this.#leases, reservations: this.#reservations };
     this.#locks = new Locks(access);
@@ -127,14 +132,9 @@ export class EtcdStore implements LockStore {
     return this.#leases.settled();
   }
 
-  /**
-   * Keeps the last idle connections open, until the returned function is called. Users cannot close this store, so
-   * only `openStore` asks for that.
-   *
-   * @internal
-   */
-  keepConnections(): () => Promise<unknown> {
-    return this.#gateway.keepConnections();
+  /** @internal */
+  closeConnections(): Promise<unknown> {
+    return Promise.all(this.#gateway.pools.map((pool) => pool.close()));
   }
 
   #keys(name: string): LockKeys {

@@ -6,7 +6,7 @@ import { reasonOf } from '../../base/errors.js';
 import { shown } from '../../base/shown.js';
 import { within } from '../../base/time-limit.js';
 import { Pool } from '../shared/pool/index.js';
-import { generousSizes, type PoolSettings } from '../shared/pool/settings.js';
+import { generousSizes } from '../shared/pool/settings.js';
 import { EtcdError, errorOf, type Json, parse } from './answers.js';
 import { HttpConnection, post } from './http.js';
 
@@ -36,12 +36,14 @@ export class NoAnswer extends Error {
 /** After a stream was refused, no other one to that endpoint is opened for this many milliseconds. */
 const streamPause = 1_000;
 
+/** Half of them serve the attempts in flight, and as many that have just timed out. Held leases need the others. */
+const mostConnections = 256;
+
 /** The way to one endpoint. */
 export class Transport {
+  readonly pool: Pool<HttpConnection>;
   readonly #origin: string;
   readonly #tls: EtcdTls;
-  readonly #settings: PoolSettings & { kept: number };
-  readonly #pool: Pool<HttpConnection>;
   /** `until` is by the monotonic clock. */
   #streamFailure: { readonly cause: unknown; readonly until: number } | undefined;
 
@@ -49,18 +51,8 @@ export class Transport {
   constructor(origin: string, tls: EtcdTls, timeout: number) {
     this.#origin = origin;
     this.#tls = tls;
-    this.#settings = { ...generousSizes, kept: 0, timeout, connectTimeout: timeout };
-    this.#pool = new Pool(() => new HttpConnection(origin, tls), this.#settings, 'idle');
-  }
-
-  /** See `keepConnections` of the store. */
-  keepConnections(): () => Promise<unknown> {
-    this.#settings.kept = generousSizes.kept;
-    return () => this.#pool.close();
-  }
-
-  get obstacle(): string | undefined {
-    return this.#pool.obstacle;
+    const settings = { ...generousSizes(mostConnections), timeout, connectTimeout: timeout };
+    this.pool = new Pool(() => new HttpConnection(origin, tls), settings, 'idle');
   }
 
   /**
@@ -75,7 +67,7 @@ export class Transport {
     const send = (connection: HttpConnection) => connection.post({ path, body, headers }, onSent);
     try {
       // The pool gives the connection more time: the request may have used most of its own in waiting for it.
-      const response = await within(limit, 'nothing', this.#pool.use(send, limit), 'idle');
+      const response = await within(limit, 'nothing', this.pool.use(send, limit), 'idle');
       return answerIn(response.status, response.body);
     } catch (error) {
       if (error instanceof EtcdError) throw error;

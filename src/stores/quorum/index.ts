@@ -5,6 +5,7 @@
  */
 import { clock, idlePause } from '../../base/clock.js';
 import type { WithDurations } from '../../base/duration.js';
+import { combined, counterOf, type LockCounter } from '../../base/lock-counter.js';
 import { doneToken } from '../../base/names.js';
 import { shown } from '../../base/shown.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
@@ -57,6 +58,8 @@ export class QuorumStore implements LockStore {
   readonly limits = 'unlimited';
   /** Present if all members have it. Any two majorities share a member, which keeps out readers or writers. */
   readonly acquireShared?: NonNullable<LockStore['acquireShared']>;
+  /** @internal */
+  readonly dlockCounter: LockCounter;
   readonly #stores: readonly LockStore[];
   readonly #members: Member[];
   readonly #majority: number;
@@ -78,6 +81,7 @@ export class QuorumStore implements LockStore {
     if (stores.every(({ acquireShared }) => acquireShared)) {
       this.acquireShared = (name, token, ttl) => this.#acquire(name, token, ttl, true);
     }
+    this.dlockCounter = combined(stores.map(counterOf));
     this.#stores = [...stores];
     this.#members = stores.map((store) => new Member(store));
     this.#majority = Math.floor(stores.length / 2) + 1;

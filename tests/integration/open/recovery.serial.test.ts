@@ -120,14 +120,16 @@ rule('the first request after a long silence works', async ({ url, routes }) => 
 });
 
 rule(
-  'after a long silence, the store goes on with its connection if it gets no other',
+  'after a long silence, a holder goes on with its connection if it gets no other',
   async ({ url, routes }, t) => {
     await using store = await openStore(url, { timeout: 20_000 });
+    const lease = await acquire(store, 'held', { ttl: '10h', renew: false });
     await useAndRest(store, routes).finally(anHourLater);
     for (const route of routes) t.after(route.fill());
     const releases = Array.from({ length: 5 }, () => store.release('job', 'nobody'));
     assert.deepEqual(await Promise.all(releases), Array(5).fill(false));
     assert.equal(await attempt(store, 'job'), 'ran');
+    assert.equal(await lease.release(), true);
   },
 );
 

@@ -3,19 +3,19 @@
  *
  * The pools of pg, mysql2 and the other clients do not serve. They open a connection for each request that finds the
  * others busy, so they grow fastest while the server is stalled. They tie that request to the new connection, and fail
- * it if the server refuses, although the other connections work. And they close idle connections, which a full server
- * does not give back. This pool has these rules:
+ * it if the server refuses, although the other connections work. And they close the last connection of a holder, which
+ * a full server does not give back. This pool has these rules:
  *
  * 1. A request gets only a connection that has answered recently. The pool pings a new connection first, and also one
  *    that was silent for a long time, or has been idle since another one got stuck or failed.
  * 2. Waiting requests get up to `usual` connections, one after the other. Only an answer under a lasting load opens
  *    more than that, or several at once.
  * 3. If the server refuses a connection, the pool pauses. Requests fail only if it has no other connection.
- * 4. The pool closes a connection that has failed, or that is idle while `kept` others remain. It cancels a request
- *    that gets no answer.
+ * 4. The pool closes a connection that has failed or stays idle, but keeps one while the process holds or waits for a
+ *    lock. It cancels a request that gets no answer.
  */
 import { Alarm } from '../../../base/alarm.js';
-import { clock, type TimerKind } from '../../../base/clock.js';
+import { clock, now, type TimerKind } from '../../../base/clock.js';
 import { outsideCallers } from '../../../base/context.js';
 import { reasonOf } from '../../../base/errors.js';
 import { within } from '../../../base/time-limit.js';
@@ -42,6 +42,11 @@ export class Pool<Connection extends PooledConnection> {
   readonly #refusals = new Refusals();
   readonly #growth = outsideCallers(() => new Alarm(() => this.#serve()));
   #shrinking: Alarm | undefined;
+  /** How many locks the process holds or waits for, and when that last changed, by the clock of leases. */
+  #locks = 0;
+  #countedAt = -Infinity;
+  /** Whether the pool has closed its last connection because that was idle, and no login has ended since. */
+  #isResting = false;
   /** The times are those of the monotonic clock. */
   #askedAt = -Infinity;
   #refusesUntil = -Infinity;
@@ -56,6 +61,10 @@ export class Pool<Connection extends PooledConnection> {
 
   get isConnected(): boolean {
     return this.#count('idle', 'busy', 'asked') > 0;
+  }
+
+  get isOffline(): boolean {
+    return !this.isConnected && !this.#isResting;
   }
 
   /**
@@ -85,6 +94,13 @@ export class Pool<Connection extends PooledConnection> {
   /** Resolves once the pool has a connection that works. */
   connect(): Promise<void> {
     return this.use(async () => {}, this.#settings.connectTimeout);
+  }
+
+  /** See `LockCounter`. */
+  countLocks(change: 1 | -1): void {
+    this.#shrink();
+    this.#locks += change;
+    this.#countedAt = now();
   }
 
   /**
@@ -141,6 +157,8 @@ export class Pool<Connection extends PooledConnection> {
     const available = this.#settings.available?.() ?? Infinity;
     while (this.#idle[0] && this.#idle.length > available && this.size > 1)
       void this.#drop(this.#idle[0]);
+    // After the process was frozen, a request may come before the alarm.
+    this.#shrink();
     const member = this.#idle.at(-1);
     if (!member?.isTrusted || this.#hasGotStuck(member.since)) return undefined;
     member.lend();
@@ -214,10 +232,12 @@ export class Pool<Connection extends PooledConnection> {
     try {
       // A connection that is in use reports its end by an error.
       await member.open(() => member.state === 'idle' && void this.#drop(member));
+      this.#isResting = false;
       this.#refusals.accepted(member.createdAt);
       this.#release(member);
       this.#grow('answered');
     } catch (error) {
+      this.#isResting = false;
       this.#refusals.refused(error);
       if (!this.isConnected && this.#count('opening') <= 1) this.#refuseAll(error);
       await this.#drop(member);
@@ -237,7 +257,7 @@ export class Pool<Connection extends PooledConnection> {
   #release(member: Member<Connection>): void {
     if (member.isClosing) return;
     member.rest();
-    const { most, kept } = this.#settings;
+    const { most } = this.#settings;
     // A connection may answer its ping after a new one has taken its place.
     if (this.#members.size > most && this.size > most) {
       void this.#drop(member, 'goodbye');
@@ -245,7 +265,7 @@ export class Pool<Connection extends PooledConnection> {
     }
     this.#idle.push(member);
     this.#serve();
-    if (!this.#shrinking && this.#members.size > kept) this.#shrink();
+    if (!this.#shrinking) this.#shrink();
   }
 
   #failed(member: Member<Connection>, verdict: Verdict | 'abandoned' = 'broken'): void {
@@ -263,19 +283,31 @@ export class Pool<Connection extends PooledConnection> {
     void this.#drop(member, verdict === 'abandoned' ? 'cancel' : undefined);
   }
 
-  /** Closes the spare connections that have been idle for long, and sets an alarm for the next one. */
+  /** Closes the connections that have been idle for long, and makes sure that an alarm is set for the next one. */
   #shrink(): void {
-    const { kept, idleTime } = this.#settings;
-    this.#shrinking = undefined;
-    while (this.#idle[0] && this.size > kept) {
-      const left = this.#idle[0].since + idleTime - clock.monotonic();
+    const { idleTime } = this.#settings;
+    while (this.#idle[0]) {
+      const present = now();
+      // The last one stays for the locks of this process, and then for the last release.
+      const neededAt = this.#locks > 0 ? present : this.#countedAt;
+      const keptUntil = this.#idle.length === 1 ? neededAt + idleTime : -Infinity;
+      const left = Math.max(this.#idle[0].expiry(idleTime), keptUntil) - present;
       if (left > 0) {
-        this.#shrinking = outsideCallers(() => new Alarm(() => this.#shrink()));
-        this.#shrinking.setIn(left);
+        this.#shrinking ??= outsideCallers(() => this.#shrinkIn(left));
         return;
       }
       void this.#drop(this.#idle[0], 'goodbye');
+      this.#isResting = !this.isConnected;
     }
+  }
+
+  #shrinkIn(ms: number): Alarm {
+    const alarm = new Alarm(() => {
+      this.#shrinking = undefined;
+      this.#shrink();
+    });
+    alarm.setIn(ms);
+    return alarm;
   }
 
   /** The connection counts until it is closed, since the server is busy with it until then. Never rejects. */

@@ -14,10 +14,15 @@ export class Member<Connection extends PooledConnection> {
   state: State = 'opening';
   /** By the monotonic clock, as is `since`. */
   readonly createdAt = clock.monotonic();
-  /** Since when it has been idle, or busy. */
-  since = NaN;
-  /** By the clock of leases, which includes the time for which the process was frozen. */
-  #trustedUntil = -Infinity;
+  /** Since when it has been opening, idle, or busy. */
+  since = this.createdAt;
+  /**
+   * When its last request or ping was sent. An answer may be that old, if the process was frozen. Both times are by the
+   * clock of leases, which includes a freeze.
+   */
+  #sentAt = NaN;
+  #answeredAt = NaN;
+  #isDoubted = false;
   readonly #connectTimeout: number;
   #login: Promise<unknown> | undefined;
   #closing: Promise<void> | undefined;
@@ -33,35 +38,47 @@ export class Member<Connection extends PooledConnection> {
 
   /** Whether it has answered recently, and no other connection has failed since. */
   get isTrusted(): boolean {
-    return now() <= this.#trustedUntil;
+    return !this.#isDoubted && now() <= this.#sentAt + longestSilence;
   }
 
   doubt(): void {
-    this.#trustedUntil = -Infinity;
+    this.#isDoubted = true;
+  }
+
+  /** When it will have been idle for `idleTime` milliseconds, or silent for too long. By the clock of leases. */
+  expiry(idleTime: number): number {
+    return Math.min(this.#answeredAt + idleTime, this.#sentAt + longestSilence);
   }
 
   /** A login alone proves nothing: a pooler such as PgBouncer accepts it, and then keeps the first statement waiting. */
   open(onClosed: () => void): Promise<unknown> {
     this.#login = Promise.resolve(this.connection.open?.(onClosed));
-    const answered = this.#login.then(() => this.isClosing || this.connection.ping());
+    const answered = this.#login.then(() => this.isClosing || this.#ping());
     return within(this.#connectTimeout, 'not connected', answered, 'idle');
   }
 
   ask(): Promise<unknown> {
     this.state = 'asked';
-    return within(this.#connectTimeout, 'no answer', this.connection.ping(), 'idle');
+    return within(this.#connectTimeout, 'no answer', this.#ping(), 'idle');
+  }
+
+  #ping(): Promise<unknown> {
+    this.#sentAt = now();
+    return this.connection.ping();
   }
 
   lend(): void {
     this.state = 'busy';
     this.since = clock.monotonic();
+    this.#sentAt = now();
   }
 
   /** The connection has answered, and is free. */
   rest(): void {
     this.state = 'idle';
     this.since = clock.monotonic();
-    this.#trustedUntil = now() + longestSilence;
+    this.#answeredAt = now();
+    this.#isDoubted = false;
   }
 
   /** Never rejects. @param farewell what to tell the server first. Only the first call counts. */

@@ -19,9 +19,8 @@ interface PoolSizes {
   /** How many connections it then opens at once, for each that works. */
   readonly growth: number;
   readonly most: number;
-  /** After how long an idle connection is closed, unless the pool has only `kept` of them. */
+  /** After how long an idle connection is closed. */
   readonly idleTime: number;
-  readonly kept: number;
 }
 
 /**
@@ -29,20 +28,14 @@ interface PoolSizes {
  * for everything else. Five jobs that are due together send up to 60 statements.
  */
 export function sqlSizes(most: number): PoolSizes {
-  return { usual: 2, patience: 50, lastingLoad: 100, growth: 1, most, idleTime: 5_000, kept: 2 };
+  return { usual: 2, patience: 50, lastingLoad: 100, growth: 1, most, idleTime: 10_000 };
 }
 
 /**
- * Other servers take thousands of connections, so each request may have one, as long as the server answers pings. Some
- * requests hang although the server works: in MongoDB behind a transaction, and in etcd after an election. They must not
- * hold up renewals.
+ * Other servers take thousands of connections, so each request may have one, up to `most`, if the server answers pings.
+ * Some requests hang although the server works: in MongoDB behind a transaction, and in etcd after an election. They
+ * must not hold up renewals.
  */
-export const generousSizes: PoolSizes = {
-  usual: Infinity,
-  patience: 0,
-  lastingLoad: 0,
-  growth: Infinity,
-  most: Infinity,
-  idleTime: 60_000,
-  kept: 2,
-};
+export function generousSizes(most: number): PoolSizes {
+  return { usual: most, patience: 0, lastingLoad: 0, growth: most, most, idleTime: 30_000 };
+}

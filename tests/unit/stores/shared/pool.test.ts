@@ -82,18 +82,46 @@ test('requests that wait only briefly share one connection, and a few jobs get t
   assert.equal(all.length, 2);
 });
 
-test('a lasting load gets further connections, which end with a goodbye, and two stay for good', async () => {
-  const { all, load, open } = poolOf(6);
+test('a lasting load gets further connections, and an idle pool ends them all with a goodbye', async () => {
+  const { pool, all, load, open } = poolOf(6);
   await load(20, 2_000);
   assert.equal(all.length, 6);
-  await load(1, 6_000);
-  assert.equal(open().length, 2);
-  await clock.advance(3_600_000);
-  const closed = all.filter(({ isOpen }) => !isOpen);
+  await load(1, 11_000);
+  assert.equal(open().length, 1);
+  await clock.advance(10_001);
   assert.deepEqual(
-    closed.map(({ log }) => `${log}`),
-    Array(4).fill('ping,goodbye,destroy'),
+    all.map(({ log }) => `${log}`),
+    Array(6).fill('ping,goodbye,destroy'),
   );
+  assert.equal(pool.isOffline, false);
+});
+
+test('one connection stays while the process has a lock, and serves its release', async () => {
+  const { pool, load, open, request } = poolOf();
+  await load(20, 2_000);
+  pool.countLocks(1);
+  await clock.advance(600_000);
+  const kept = open();
+  pool.countLocks(-1);
+  assert.deepEqual([await clock.passing(request())], kept);
+  await clock.advance(10_001);
+  assert.deepEqual(open(), []);
+});
+
+test('after a freeze, a waiting caller gets a new connection, even if an answer has only just been read', async () => {
+  const { pool, all, request } = poolOf();
+  await clock.passing(request());
+  const inFlight = request();
+  clock.suspend(60_000);
+  await clock.passing(inFlight);
+  pool.countLocks(1);
+  assert.equal(await clock.passing(request()), all[1]);
+});
+
+test('a generous pool stays within its limit', async () => {
+  const { all, load } = poolOf(50, generousSizes(50));
+  await load(500, 200);
+  assert.equal(all.length, 50);
 });
 
 test('under a lasting load, each of three callers gets a connection', async () => {
@@ -216,8 +244,9 @@ test('a refusal that fails a crowd also fails the requests that come right behin
   assert.equal(all.length, 1);
 });
 
-test('after a silence, a connection is pinged and kept', async () => {
-  const { all, request } = poolOf();
+test('after a silence, the connection of a holder is pinged and kept', async () => {
+  const { pool, all, request } = poolOf();
+  pool.countLocks(1);
   await clock.passing(request());
   clock.suspend(60_000);
   await clock.passing(request());
@@ -228,7 +257,8 @@ test('after a silence, a connection is pinged and kept', async () => {
 });
 
 test('if all connections were forgotten, the request gets a new one after half a second', async () => {
-  const { all, load, open, request } = poolOf(2);
+  const { pool, all, load, open, request } = poolOf(2);
+  pool.countLocks(1);
   await load(10, 300);
   for (const connection of all) connection.answer = never;
   clock.suspend(60_000);
@@ -240,12 +270,13 @@ test('if all connections were forgotten, the request gets a new one after half a
 });
 
 test('connections that answer late do not take the pool beyond its limit', async () => {
-  const { all, load, open } = poolOf(2);
+  const { pool, all, load, open } = poolOf(2);
+  pool.countLocks(1);
   await load(10, 300);
   for (const connection of all) connection.answer = () => pause(2_000);
   clock.suspend(60_000);
-  await load(1, 3_000);
-  assert.deepEqual([all.length, open().length], [3, 2]);
+  await load(9, 3_000);
+  assert.deepEqual([all.length, open().length], [4, 2]);
 });
 
 test('after one connection has failed, the others are pinged before they are used', async () => {
@@ -300,7 +331,7 @@ test('a request that is aborted while it waits is never sent', async () => {
 });
 
 test('a generous pool serves a burst in two rounds of logins, also beside requests that hang', async () => {
-  const { pool, request } = poolOf(Infinity, generousSizes);
+  const { pool, request } = poolOf(100, generousSizes(100));
   const start = clock.monotonic();
   for (let count = 0; count < 5; count++) pool.use(never).catch(() => {});
   await clock.passing(Promise.all(Array.from({ length: 50 }, request)));
@@ -308,7 +339,7 @@ test('a generous pool serves a burst in two rounds of logins, also beside reques
 });
 
 test('a generous pool does not grow at a server that answers no pings', async () => {
-  const { pool, server, open, request } = poolOf(Infinity, generousSizes);
+  const { pool, server, open, request } = poolOf(100, generousSizes(100));
   await clock.passing(request());
   server.answer = never;
   for (let count = 0; count < 200; count++) {

@@ -1,0 +1,24 @@
+/**
+ * Tells a store how many locks this process holds or waits for. While there are any, a store with a pool of its own keeps
+ * a connection open. This is internal, and no part of `LockStore`.
+ */
+
+export interface LockCounter {
+  countLocks(change: 1 | -1): void;
+}
+
+/** The counter is a plain property, so that it also works through a Proxy, and from another copy of this package. */
+export function counterOf(store: object): LockCounter | undefined {
+  const { dlockCounter } = store as { readonly dlockCounter?: LockCounter };
+  // A mock may have every property.
+  return dlockCounter?.countLocks ? dlockCounter : undefined;
+}
+
+/** Passes each change on to all these counters. */
+export function combined(counters: readonly (LockCounter | undefined)[]): LockCounter {
+  return {
+    countLocks(change) {
+      for (const counter of counters) counter?.countLocks(change);
+    },
+  };
+}
