@@ -85,6 +85,7 @@ export interface Connection {
     readonly isConnected: boolean;
     readonly isOffline: boolean;
     readonly obstacle: string | undefined;
+    expectRenewal(ttl: number): void;
     connect(): Promise<void>;
     close(): Promise<unknown>;
   };

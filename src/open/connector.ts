@@ -2,12 +2,16 @@
  * Decides which client gets a request. Stores with a pool keep their first client, since the pool replaces single
  * connections. For Redis, Memcached and MongoDB, these rules apply:
  *
- * 1. After a failure or a long silence, requests wait while the client is pinged. If it answers, it stays.
+ * 1. After a failure, requests wait while the client is pinged. If it answers, it stays.
  * 2. If it does not answer soon, a new client is created beside it. That reads the certificate files, resolves the host
  *    names and finds the nodes of a cluster anew.
  * 3. The new client takes over only if it answers first.
  * 4. While the server fails, the old client and new ones together try about twice a second.
+ * 5. After a long silence, a new client comes first, since the address may lead elsewhere by now. If that fails or is
+ *    slow, the old one is pinged.
+ * 6. If a request waits too long for a client, a further one is created. For a renewal, that time depends on its ttl.
  */
+import { Alarm } from '../base/alarm.js';
 import { clock, pause } from '../base/clock.js';
 import { outsideCallers } from '../base/context.js';
 import { reasonOf } from '../base/errors.js';
@@ -15,6 +19,7 @@ import { growingPauses } from '../base/pauses.js';
 import { within } from '../base/time-limit.js';
 import type { LockStore } from '../index.js';
 import { connectTimeoutFor, graceOf } from '../stores/shared/pool/connection.js';
+import { patienceFor } from '../stores/shared/pool/renewals.js';
 import type { ClientContext, Connection, Driver } from './backend.js';
 import { UnusableStore } from './client.js';
 import { Health } from './health.js';
@@ -23,6 +28,9 @@ import { watchForRenewal } from './tls.js';
 
 /** The pauses between new clients, in milliseconds. */
 const newPauses = () => growingPauses(50, 600);
+
+/** For how many milliseconds, at most, requests wait for a new client after a silence, before the old one is pinged. */
+const longestHeadStart = 2_500;
 
 interface Connected {
   readonly client: OwnClient;
@@ -37,17 +45,20 @@ export class Connector {
   readonly #driver: Driver;
   readonly #timeLimit: number;
   readonly #onReplaced: (store: LockStore) => void;
-  /** All clients that are open: the current one, one that is connecting, and those that have been replaced. */
+  /** All clients that are open: the current one, those that are connecting, and those that have been replaced. */
   readonly #clients = new Set<OwnClient>();
   /** The clients that the command uses directly. */
   readonly #lent = new Set<OwnClient>();
   #current: Connected | undefined;
   #connecting: Promise<Connected> | undefined;
+  /** Resolves `#connecting`, whichever client has taken over. */
+  #onAdopted: ((next: Connected) => void) | undefined;
   /** What requests wait for while the current client is doubtful, and the lock that it is asked about. */
   #check: { readonly lock: string; readonly result: Promise<Connected> } | undefined;
   /** Undefined while the server answers. */
   #pauses: ReturnType<typeof newPauses> | undefined;
-  /** By the monotonic clock, as is the time of the failure. */
+  /** By the monotonic clock, as are the next two times. */
+  #lastClientAt = -Infinity;
   #nextClientAt = -Infinity;
   #failure: { readonly cause: unknown; readonly at: number } | undefined;
   #isClosed = false;
@@ -72,19 +83,16 @@ export class Connector {
   }
 
   /**
-   * @param callerLimit after how many milliseconds the caller gives up, if that is before `timeout`.
+   * @param ttl that of the lease, in milliseconds, if the request is a renewal.
    * @throws UnusableStore if no client can connect, and what the request or a ping throws.
    */
-  async send<T>(
-    lock: string,
-    request: (store: LockStore) => Promise<T>,
-    callerLimit = Infinity,
-  ): Promise<T> {
-    const { connection, health } = this.#usable() ?? (await this.#obtain(lock));
+  async send<T>(lock: string, request: (store: LockStore) => Promise<T>, ttl?: number): Promise<T> {
+    const patience = ttl ? patienceFor(ttl) : Infinity;
+    const { connection, health } = this.#usable() ?? (await this.#obtainInTime(lock, patience));
     this.#assertOpen();
+    if (ttl) connection.pool?.expectRenewal(ttl);
     if (!health) return request(connection.store);
-    const limit = Math.min(this.timeout, Math.max(callerLimit, graceOf(this.timeout)));
-    const answer = await health.send(lock, limit, () => request(connection.store));
+    const answer = await health.send(lock, this.timeout, () => request(connection.store), patience);
     if (!health.probe.pingNodes) this.#failure = this.#pauses = undefined;
     return answer;
   }
@@ -103,7 +111,7 @@ export class Connector {
 
   /** The current connection, whose client stays open even if it is replaced. @throws UnusableStore. */
   async lend(): Promise<Connection> {
-    const { client, connection } = this.#current ?? (await this.#connect());
+    const { client, connection } = this.#current ?? (await this.#obtainInTime());
     this.#lent.add(client);
     await connection.pool?.connect().catch((error) => Promise.reject(unusable(error)));
     return connection;
@@ -118,6 +126,22 @@ export class Connector {
   #usable(): Connected | undefined {
     this.#assertOpen();
     return this.#current?.health?.isUsable === false ? undefined : this.#current;
+  }
+
+  /** Rule 6. @param patience that of a renewal, which gives up after twice that time. */
+  #obtainInTime(lock?: string, patience = Infinity): Promise<Connected> {
+    const interval = Math.min(this.#timeLimit, patience) / 2;
+    const end = clock.monotonic() + Math.min(this.timeout, 2 * patience);
+    const left = () => this.#lastClientAt + interval - clock.monotonic();
+    const alarm = new Alarm(() => {
+      if (this.#isClosed || clock.monotonic() >= end) return;
+      // Requests get the error of the first client.
+      if (left() <= 0) outsideCallers(() => this.#createClient(lock)).catch(() => {});
+      alarm.setIn(left());
+    });
+    alarm.setIn(this.#connecting ? left() : interval);
+    const obtaining = lock === undefined ? this.#connect() : this.#obtain(lock);
+    return obtaining.finally(() => alarm.cancel());
   }
 
   async #obtain(lock: string): Promise<Connected> {
@@ -149,6 +173,12 @@ export class Connector {
    */
   async #search(old: Connected, health: Health, lock: string): Promise<Connected> {
     const end = clock.monotonic() + this.timeout;
+    if (health.isResting) {
+      health.outdate();
+      const headStart = Math.min(this.timeout / 2, longestHeadStart);
+      const next = await within(headStart, 'not connected', this.#connect(lock)).catch(() => {});
+      if (next) return next;
+    }
     let isAsked = false;
     let refusal: unknown;
     const ask = async () => {
@@ -172,15 +202,23 @@ export class Connector {
 
   /** @param lock what the new client is asked about, if there is an old one. */
   #connect(lock?: string): Promise<Connected> {
-    this.#connecting ??= outsideCallers(() => this.#createClient(lock)).finally(() => {
+    this.#connecting ??= new Promise<Connected>((resolve, reject) => {
+      this.#onAdopted = resolve;
+      outsideCallers(() => this.#createAfterPause(lock)).then(resolve, reject);
+    }).finally(() => {
       this.#connecting = undefined;
     });
     return this.#connecting;
   }
 
+  async #createAfterPause(lock?: string): Promise<Connected> {
+    if (this.#pauses) await pause(this.#nextClientAt - clock.monotonic());
+    return this.#createClient(lock);
+  }
+
   async #createClient(lock?: string): Promise<Connected> {
     const old = this.#current;
-    if (this.#pauses) await pause(this.#nextClientAt - clock.monotonic());
+    this.#lastClientAt = clock.monotonic();
     if (old?.health?.isSound) return old;
     this.#assertOpen();
     this.#pauses ??= newPauses();
@@ -229,7 +267,8 @@ export class Connector {
     if (lock === undefined) return { client, connection, health };
     await health?.ping(lock).catch((error) => {
       // An error from the server is better than no answer, but no reason to give up a client that answers.
-      if (!health?.probe.isAnswer(error) || this.#current?.health?.isUsable) throw error;
+      const old = this.#current?.health;
+      if (!health?.probe.isAnswer(error) || old?.isUsable || old?.isResting) throw error;
     });
     return { client, connection, health };
   }
@@ -242,7 +281,9 @@ export class Connector {
       return old;
     }
     this.#current = next;
+    this.#onAdopted?.(next);
     if (!old) return next;
+    old.health?.endWait();
     this.#onReplaced(next.connection.store);
     void old.health?.unused(this.timeout).then(() => {
       if (!this.#lent.has(old.client)) this.#discard(old.client);

@@ -19,7 +19,7 @@ export class Health {
   #state: 'sound' | 'doubtful' | 'ailing' = 'sound';
   /** The lock whose request has failed, if there is one. */
   #suspect: string | undefined;
-  /** By the clock of leases, which includes the time for which the process was frozen or suspended. */
+  /** When the last answered request was sent. By the clock of leases, which goes on while the process is frozen. */
   #heardAt = now();
   #pingedAt = -Infinity;
   #answers = 0;
@@ -35,6 +35,11 @@ export class Health {
 
   get isSilent(): boolean {
     return now() > this.#heardAt + longestSilence;
+  }
+
+  /** Whether it is silent because the store has been idle. During an outage, it would have been pinged. */
+  get isResting(): boolean {
+    return this.isSilent && now() > this.#pingedAt + longestSilence;
   }
 
   get isUsable(): boolean {
@@ -56,8 +61,14 @@ export class Health {
 
   /** A further connection has failed. If the certificates have been renewed, only a new client can open one. */
   checkCertificates(): void {
-    this.#isOutdated ||= this.#areFilesRenewed();
-    if (this.#isOutdated) this.doubt();
+    if (!this.#areFilesRenewed()) return;
+    this.outdate();
+    this.doubt();
+  }
+
+  /** From now on, any new client that works takes over, even if this one has answered first. */
+  outdate(): void {
+    this.#isOutdated = true;
   }
 
   /** Lets the client have requests again, although its ping has failed. */
@@ -77,12 +88,13 @@ export class Health {
     return this.#whenUsable.promise;
   }
 
-  /** Rejects with the error of the ping. An answer counts however late it comes. */
+  /** Rejects with the error of the ping. A late answer counts, too. */
   async ping(lock: string): Promise<void> {
-    this.#pingedAt = now();
+    const sentAt = now();
+    this.#pingedAt = sentAt;
     try {
       await Promise.all([this.probe.ping(lock), this.isSilent && this.probe.pingNodes?.()]);
-      this.#become('sound');
+      this.#become('sound', sentAt);
     } catch (error) {
       if (this.probe.isAnswer(error)) this.tolerate();
       throw error;
@@ -92,22 +104,31 @@ export class Health {
   /**
    * Sends a request. If it fails or gets no answer in time, the client is doubtful, unless the server has answered
    * another request meanwhile: the cause is then this request, which may be waiting for a transaction.
+   *
+   * @param patience after how many milliseconds a renewal makes the client doubtful in any case. The connection may have
+   * died just after another answer, and the lease has only one more try.
    */
-  async send<T>(lock: string, timeout: number, request: () => Promise<T>): Promise<T> {
+  async send<T>(
+    lock: string,
+    timeout: number,
+    request: () => Promise<T>,
+    patience = Infinity,
+  ): Promise<T> {
     const isSharded = this.probe.pingNodes !== undefined;
-    const answersBefore = this.#answers;
+    const [answersBefore, sentAt] = [this.#answers, now()];
     const fail = () => {
       if (isSharded || this.#answers === answersBefore) this.doubt(lock);
     };
     // Fires just before the caller's own time limit, so that its next request already finds the client doubtful.
-    const timer = clock.setTimer(fail, timeout, 'idle');
+    const onLate = patience < Infinity ? () => this.doubt(lock) : fail;
+    const timer = clock.setTimer(onLate, Math.min(timeout, patience), 'idle');
     this.#inFlight++;
     try {
       const answer = await request();
       this.#answers++;
       // A server that refuses writes still answers a release that has nothing to do.
-      if (isSharded || this.#state === 'ailing') this.#heardAt = now();
-      else this.#become('sound');
+      if (isSharded || this.#state === 'ailing') this.#heardAt = Math.max(this.#heardAt, sentAt);
+      else this.#become('sound', sentAt);
       return answer;
     } catch (error) {
       if (!this.probe.isAnswer(error) || now() >= this.#pingedAt + pingPause) fail();
@@ -131,10 +152,15 @@ export class Health {
     });
   }
 
-  #become(state: 'sound' | 'ailing'): void {
+  #become(state: 'sound' | 'ailing', sentAt = now()): void {
     this.#state = this.#isOutdated ? 'ailing' : state;
     this.#suspect = undefined;
-    this.#heardAt = now();
+    this.#heardAt = Math.max(this.#heardAt, sentAt);
+    if (!this.isSilent) this.endWait();
+  }
+
+  /** Resolves `usable`. Also called when another client has taken over. */
+  endWait(): void {
     this.#whenUsable?.resolve();
     this.#whenUsable = undefined;
   }

@@ -115,9 +115,8 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     const send = async (...request: [lock: string, ...unknown[]]) => {
       const call = (store: LockStore) =>
         Reflect.apply(store[name] as () => Promise<unknown>, store, request);
-      // A renewal gives up after a third of its ttl. The next one must not go to the same dead connection.
-      const callerLimit = name === 'extend' ? Number(request[2]) / 3 : undefined;
-      const answer = await this.#connector.send(request[0], call, callerLimit).catch(this.#rethrow);
+      const ttl = name === 'extend' ? Number(request[2]) : undefined;
+      const answer = await this.#connector.send(request[0], call, ttl).catch(this.#rethrow);
       this.#hasAnswered = true;
       return answer;
     };

@@ -4,6 +4,8 @@
  */
 import type { ClientRequest } from 'node:http';
 import { clock } from '../../base/clock.js';
+import { TimeLimit } from '../../base/time-limit.js';
+import { patienceFor } from '../shared/pool/renewals.js';
 import { EtcdError, invalidArgument, type Json, unauthenticated, unavailable } from './answers.js';
 import { type Credentials, Login } from './login.js';
 import { type EtcdTls, NoAnswer, Transport } from './transport.js';
@@ -58,6 +60,18 @@ export class Gateway {
 
   get pools(): Transport['pool'][] {
     return this.#endpoints.map(({ pool }) => pool);
+  }
+
+  /** Runs the requests of a renewal. If the endpoint is silent for too long for this ttl, the next try goes to another. */
+  async renew<T>(ttl: number, requests: () => Promise<T>): Promise<T> {
+    const [endpoint, patience] = [this.#endpoint, patienceFor(ttl)];
+    endpoint.pool.expectRenewal(ttl);
+    const leaveIfSilent = () => {
+      const silence = clock.monotonic() - (this.#answered.get(endpoint) ?? -Infinity);
+      if (silence > patience / 2) this.#switchFrom(endpoint);
+    };
+    const limit = new TimeLimit(patience, leaveIfSilent, 'idle');
+    return requests().finally(() => limit.end());
   }
 
   /**

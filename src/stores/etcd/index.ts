@@ -113,7 +113,10 @@ export class EtcdStore implements LockStore {
     owner?: LeaseOwner,
   ): Promise<boolean> {
     checkMarkedRequest('extend', token, ttl);
-    return this.#locks.extend({ keys: this.#keys(name), token }, ttl, ownerRecord(token, owner));
+    const claim = { keys: this.#keys(name), token };
+    return this.#gateway.renew(ttl, () =>
+      this.#locks.extend(claim, ttl, ownerRecord(token, owner)),
+    );
   }
 
   async release(name: string, token: string, heir?: string): Promise<boolean> {

@@ -49,7 +49,7 @@ export const weatherMutants: readonly WeatherMutant[] = [
   {
     name: 'a refused connection fails the waiting requests, although another one works',
     file: 'stores/shared/pool/index.ts',
-    text: "if (!this.isConnected && this.#count('opening') <= 1) this.#refuseAll(error);",
+    text: 'if (!this.isConnected && member === oldest) this.#refuseAll(error);',
     replacement: 'this.#refuseAll(error);',
     store: 'etcd',
     weather: 'refused',
@@ -79,8 +79,8 @@ export const weatherMutants: readonly WeatherMutant[] = [
   {
     name: 'a client that gets no answer is never doubted',
     file: 'open/health.ts',
-    text: 'clock.setTimer(fail, timeout,',
-    replacement: 'clock.setTimer(() => {}, timeout,',
+    text: 'clock.setTimer(onLate,',
+    replacement: 'clock.setTimer(() => {},',
     store: 'redis',
     weather: 'forgotten',
     // After 30 seconds of silence, the client would be doubted anyway.

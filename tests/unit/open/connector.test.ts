@@ -81,7 +81,7 @@ async function connectedStore(more: Partial<Probe> = {}) {
   return { store, clients, first: clients[0] as Client, server, send, time };
 }
 
-test('a client in use is not pinged, and one that answers after a silence is kept', async () => {
+test('a client in use is not pinged, and after a silence a new one takes over', async () => {
   const { clients, first, send } = await connectedStore();
   for (let renewal = 0; renewal < 10; renewal++) {
     await clock.advance(10_000);
@@ -90,13 +90,64 @@ test('a client in use is not pinged, and one that answers after a silence is kep
   assert.deepEqual(first.pings, []);
   clock.suspend(60_000);
   await send('later');
-  assert.deepEqual([clients.length, first.pings, first.requests.at(-1)], [1, ['later'], 'later']);
+  assert.deepEqual([first.pings, first.isClosed, clients[1]?.requests], [[], true, ['later']]);
 });
 
-test('a client whose connection was forgotten is replaced after half a second, before it gets the request', async () => {
+test('an answer that has arrived during a freeze does not end the silence', async () => {
+  const { store, clients, first, server, send } = await connectedStore();
+  first.release = () => pause(10).then(() => true);
+  server.accept = () => pause(50);
+  void store.release('before', 'token');
+  clock.suspend(60_000);
+  await send('later');
+  assert.deepEqual(clients[1]?.requests, ['later']);
+});
+
+for (const [what, change, delay] of [
+  ['is refused', { accept: refuse }, 0],
+  ['answers with an error', { answerPing: () => Promise.reject(answered) }, 0],
+  ['does not connect', { accept: never }, 2_501],
+] as const) {
+  test(`after a silence, the old client stays if a new one ${what}`, async () => {
+    const { first, server, time } = await connectedStore();
+    Object.assign(server, change);
+    await clock.advance(60_000);
+    assert.equal(await time('later'), delay);
+    await clock.advance(10_000);
+    assert.equal(await time('next'), 0);
+    assert.deepEqual(first.requests, ['first', 'later', 'next']);
+  });
+}
+
+test('after a silence, a new client that is too slow for the first request gets the later ones', async () => {
+  const { clients, first, server, send } = await connectedStore();
+  server.accept = () => pause(3_000);
+  await clock.advance(60_000);
+  await send('later');
+  await clock.advance(1_000);
+  await send('next');
+  assert.deepEqual([first.requests, clients[1]?.requests], [['first', 'later'], ['next']]);
+});
+
+test('the second try of a renewal gets past a dead connection and a login that hangs', async () => {
+  const { store, clients, first, server, send } = await connectedStore();
+  void store.extend('job', 'token', 1_200);
+  await send('the last answer');
+  first.answerPing = never;
+  await clock.advance(400);
+  server.accept = async () => {
+    if (clients.length === 2) await never();
+    Object.assign(clients.at(-1) as Client, { extend: async () => true });
+  };
+  const start = clock.monotonic();
+  assert.equal(await clock.passing(store.extend('job', 'token', 1_200)), true);
+  assert.equal(clock.monotonic() - start, 200);
+});
+
+test('a client that has failed and is silent is replaced after half a second, before it gets the request', async () => {
   const { clients, first, time } = await connectedStore();
   first.answerPing = never;
-  clock.suspend(60_000);
+  first.context?.lost(refused);
   assert.ok((await time('later')) < 510);
   assert.deepEqual(
     [first.requests, first.isClosed, clients[1]?.requests],
@@ -127,7 +178,7 @@ for (const [what, change] of [
     const { clients, first, server, send, time } = await connectedStore();
     Object.assign(server, change);
     first.answerPing = () => pause(1_500);
-    await clock.advance(60_000);
+    first.context?.lost(refused);
     assert.equal(await time('later'), 1_500);
     await clock.advance(10_000);
     await send('next');

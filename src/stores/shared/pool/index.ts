@@ -13,6 +13,8 @@
  * 3. If the server refuses a connection, the pool pauses. Requests fail only if it has no other connection.
  * 4. The pool closes a connection that has failed or stays idle, but keeps one while the process holds or waits for a
  *    lock. It cancels a request that gets no answer.
+ * 5. If all connections in use are silent while a renewal waits, the pool opens another, even beyond its limit. A login
+ *    that hangs gets a second one beside it.
  */
 import { Alarm } from '../../../base/alarm.js';
 import { clock, now, type TimerKind } from '../../../base/clock.js';
@@ -22,6 +24,7 @@ import { within } from '../../../base/time-limit.js';
 import { deadAfter, graceOf, type PooledConnection, type Verdict } from './connection.js';
 import { Member, type State } from './member.js';
 import { Refusals } from './refusals.js';
+import { Renewals } from './renewals.js';
 import type { PoolSettings } from './settings.js';
 import { Waiters } from './waiters.js';
 
@@ -30,6 +33,9 @@ const shortestLife = 1_000;
 
 /** For how many milliseconds a refusal also fails the attempts that were waiting in the core's line. */
 const sharedFor = 20;
+
+/** By how many connections renewals may take the pool beyond its limit, while the others are silent. */
+const reserve = 2;
 
 export class Pool<Connection extends PooledConnection> {
   readonly #create: () => Connection;
@@ -40,6 +46,7 @@ export class Pool<Connection extends PooledConnection> {
   #idle: Member<Connection>[] = [];
   readonly #waiters = new Waiters<Member<Connection>>();
   readonly #refusals = new Refusals();
+  readonly #renewals = new Renewals();
   readonly #growth = outsideCallers(() => new Alarm(() => this.#serve()));
   #shrinking: Alarm | undefined;
   /** How many locks the process holds or waits for, and when that last changed, by the clock of leases. */
@@ -101,6 +108,11 @@ export class Pool<Connection extends PooledConnection> {
     this.#shrink();
     this.#locks += change;
     this.#countedAt = now();
+  }
+
+  /** Announces the renewal of a lease with this ttl, in milliseconds. */
+  expectRenewal(ttl: number): void {
+    this.#renewals.add(ttl);
   }
 
   /**
@@ -165,9 +177,13 @@ export class Pool<Connection extends PooledConnection> {
     return this.#idle.pop();
   }
 
+  get #grace(): number {
+    return Math.min(graceOf(this.#settings.timeout), this.#renewals.patience / 2);
+  }
+
   /** Whether a request that was sent after this time is overdue. After a failover, the idle connections are dead too. */
   #hasGotStuck(after: number): boolean {
-    const overdue = clock.monotonic() - graceOf(this.#settings.timeout);
+    const overdue = clock.monotonic() - this.#grace;
     const isStuck = ({ state, since }: Member<Connection>) =>
       state === 'busy' && since >= after && since < overdue;
     return after < overdue && [...this.#members].some(isStuck);
@@ -204,7 +220,8 @@ export class Pool<Connection extends PooledConnection> {
     if (this.#waiters.length === 0) return;
     const isUnderLoad =
       occasion === 'answered' && this.#waiters.answers >= this.#settings.lastingLoad;
-    const wait = () => this.#nextOpening(isUnderLoad) - clock.monotonic();
+    const wait = () =>
+      Math.min(this.#nextOpening(isUnderLoad), this.#nextRescue()) - clock.monotonic();
     while (wait() <= 0) void outsideCallers(() => this.#open());
     if (wait() < Infinity) this.#growth.setIn(wait());
   }
@@ -212,18 +229,29 @@ export class Pool<Connection extends PooledConnection> {
   /** When to open a further connection, by the monotonic clock. Infinity: not before something changes. */
   #nextOpening(isUnderLoad: boolean): number {
     const { since } = this.#waiters;
-    const { usual, most, growth, patience, timeout } = this.#settings;
+    const { usual, most, growth, patience } = this.#settings;
     const [working, opening] = [this.size, this.#count('opening')];
-    // Connections that leave a ping unanswered are probably dead, and must not keep new ones out.
-    const asked = this.#count('asked');
-    if (this.#members.size - asked >= (isUnderLoad ? most : usual)) return Infinity;
+    // Connections that leave a ping, a goodbye or a cancel request unanswered must not keep new ones out.
+    if (working + opening >= (isUnderLoad ? most : usual)) return Infinity;
     const atOnce = isUnderLoad && !this.#refusals.last ? working * growth : 1;
     if (opening >= Math.min(atOnce, this.#waiters.length)) return Infinity;
     return Math.max(
       working > 0 && !isUnderLoad ? since + patience : since,
-      asked > 0 ? this.#askedAt + graceOf(timeout) : since,
+      this.#count('asked') > 0 ? this.#askedAt + this.#grace : since,
       this.#refusals.nextTry(working > 0),
     );
+  }
+
+  /** The same for rule 5. */
+  #nextRescue(): number {
+    const { usual, most, connectTimeout } = this.#settings;
+    const [working, opening] = [this.size, this.#count('opening')];
+    const forRenewal = working < most + reserve ? this.#renewals.patience : Infinity;
+    const forLogin = opening === 1 && working + 1 < usual ? connectTimeout / 2 : Infinity;
+    let silentSince = this.#refusals.last?.at ?? -Infinity;
+    for (const { state, since } of this.#members)
+      if (state === 'busy' || state === 'opening') silentSince = Math.max(silentSince, since);
+    return silentSince === -Infinity ? Infinity : silentSince + Math.min(forRenewal, forLogin);
   }
 
   async #open(): Promise<void> {
@@ -239,7 +267,9 @@ export class Pool<Connection extends PooledConnection> {
     } catch (error) {
       this.#isResting = false;
       this.#refusals.refused(error);
-      if (!this.isConnected && this.#count('opening') <= 1) this.#refuseAll(error);
+      // An earlier login may have got the server's last place.
+      const oldest = [...this.#members].find(({ state }) => state === 'opening');
+      if (!this.isConnected && member === oldest) this.#refuseAll(error);
       await this.#drop(member);
     }
   }
@@ -257,15 +287,22 @@ export class Pool<Connection extends PooledConnection> {
   #release(member: Member<Connection>): void {
     if (member.isClosing) return;
     member.rest();
-    const { most } = this.#settings;
-    // A connection may answer its ping after a new one has taken its place.
-    if (this.#members.size > most && this.size > most) {
+    this.#renewals.clear();
+    if (this.#isSurplus(member)) {
       void this.#drop(member, 'goodbye');
       return;
     }
     this.#idle.push(member);
     this.#serve();
     if (!this.#shrinking) this.#shrink();
+  }
+
+  /** A connection may answer after a new one has taken its place. The new one stays while the old ones are silent. */
+  #isSurplus({ createdAt }: Member<Connection>): boolean {
+    const { most } = this.#settings;
+    const isAlive = ({ state, since }: Member<Connection>) =>
+      state === 'idle' || (state === 'busy' && since >= createdAt);
+    return this.#members.size > most && [...this.#members].filter(isAlive).length > most;
   }
 
   #failed(member: Member<Connection>, verdict: Verdict | 'abandoned' = 'broken'): void {
@@ -310,11 +347,14 @@ export class Pool<Connection extends PooledConnection> {
     return alarm;
   }
 
-  /** The connection counts until it is closed, since the server is busy with it until then. Never rejects. */
+  /** Never rejects. */
   async #drop(member: Member<Connection>, farewell?: 'goodbye' | 'cancel'): Promise<void> {
     this.#idle = this.#idle.filter((each) => each !== member);
-    await member.close(farewell);
-    if (this.#members.delete(member)) this.#serve();
+    const closing = member.close(farewell);
+    // Not at once, since the caller may be serving, or may drop further connections.
+    void Promise.resolve().then(() => this.#serve());
+    await closing;
+    this.#members.delete(member);
   }
 
   /**

@@ -296,6 +296,53 @@ test('once a request is overdue, the next one does not go to another dead connec
   assert.equal(await clock.passing(request()), all[2]);
 });
 
+for (const ttl of [900, 3_000, 9_000]) {
+  test(`with a ttl of ${ttl} ms, a renewal gets past a full pool of dead connections and a login that hangs`, async () => {
+    const { pool, all, server, load, request } = poolOf(2);
+    await load(10, 300);
+    for (const connection of all) {
+      connection.answer = never;
+      request().catch(() => {});
+    }
+    await clock.advance(ttl / 3);
+    const start = clock.monotonic();
+    server.login = never;
+    pool.expectRenewal(ttl);
+    const renewal = request();
+    server.login = roundTrip;
+    assert.equal(await clock.passing(renewal), all[3]);
+    assert.equal(clock.monotonic() - start, ttl / 6 + 30);
+  });
+}
+
+test('at a stalled server, renewals take the pool only two connections beyond its limit', async () => {
+  const { pool, open } = poolOf(2);
+  for (let renewal = 0; renewal < 50; renewal++) {
+    pool.expectRenewal(900);
+    pool.use(never).catch(() => {});
+    await clock.advance(100);
+  }
+  assert.equal(open().length, 4);
+});
+
+test('a request outlasts a login that hangs', async () => {
+  const { all, server, request } = poolOf();
+  server.login = never;
+  const answer = request();
+  server.login = roundTrip;
+  assert.equal(await clock.passing(answer), all[1]);
+});
+
+test('cancel requests to a server that has vanished keep no new connection out', async () => {
+  const { pool, all, load, request } = poolOf(2);
+  await load(10, 300);
+  for (const connection of all) connection.cancel = never;
+  await clock.passing(Promise.allSettled([pool.use(never), pool.use(never)]));
+  const start = clock.monotonic();
+  await clock.passing(request());
+  assert.equal(clock.monotonic() - start, 30);
+});
+
 test('an idle connection that ends is not used again', async () => {
   const { all, request } = poolOf();
   (await clock.passing(request())).onClosed();
@@ -338,13 +385,13 @@ test('a generous pool serves a burst in two rounds of logins, also beside reques
   assert.equal(clock.monotonic() - start, 50);
 });
 
-test('a generous pool does not grow at a server that answers no pings', async () => {
+test('a generous pool has two logins at most at a server that answers no pings', async () => {
   const { pool, server, open, request } = poolOf(100, generousSizes(100));
-  await clock.passing(request());
+  const first = await clock.passing(request());
   server.answer = never;
   for (let count = 0; count < 200; count++) {
     pool.use(never).catch(() => {});
     await clock.advance(100);
-    assert.ok(open().length <= 2);
+    assert.ok(open().filter((each) => each !== first).length <= 2);
   }
 });
