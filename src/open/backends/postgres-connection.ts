@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { Client } from 'pg';
-import { type CancellingClient, cancelStatement } from '../../stores/postgres/cancel.js';
+import { type CancellingClient, cancelStatement, isDirect } from '../../stores/postgres/cancel.js';
 import { isAnswer, isReadOnly, noSuchTable } from '../../stores/postgres/errors.js';
 import type { Verdict } from '../../stores/shared/pool/connection.js';
 import type { PostgresLogin } from './postgres-login.js';
@@ -21,6 +21,7 @@ export class PostgresConnection implements SqlConnection {
   #client!: Client;
   /** The client that carries a cancel request. */
   #messenger: CancellingClient | undefined;
+  #isDirect = false;
   #isDestroyed = false;
 
   constructor(login: PostgresLogin) {
@@ -46,8 +47,8 @@ export class PostgresConnection implements SqlConnection {
     this.#socket.once('close', onClosed);
   }
 
-  ping(): Promise<unknown> {
-    return this.#client.query('SELECT 1');
+  async ping(): Promise<void> {
+    this.#isDirect = await isDirect(this.#client);
   }
 
   judge(error: unknown): Verdict {
@@ -71,6 +72,7 @@ export class PostgresConnection implements SqlConnection {
   }
 
   async cancel(): Promise<void> {
+    if (!this.#isDirect) return;
     this.#messenger = this.#login.createClient(this.#client.connection.stream instanceof TLSSocket);
     await cancelStatement(this.#client, this.#messenger);
   }

@@ -1,9 +1,9 @@
 /** Sends statements through the application's pool of pg, and ends those on the server that get no answer. */
-import { longestTimer } from '../../base/clock.js';
+import { idlePause, longestTimer } from '../../base/clock.js';
 import { reasonOf } from '../../base/errors.js';
 import { within } from '../../base/time-limit.js';
 import type { Access } from '../shared/sql/connections.js';
-import { type CancellingClient, cancelStatement } from './cancel.js';
+import { type CancellingClient, cancelStatement, isDirect } from './cancel.js';
 import type { PgClient, PgListener, PostgresQuery } from './clients.js';
 import { isAboutTable, isAnswer } from './errors.js';
 import { type PgSender, preparing } from './prepared.js';
@@ -27,6 +27,15 @@ interface LentClient extends CancellingClient, PgSender {
 type Statement = Parameters<PgSender['query']>[0];
 
 const allBusy = 'all connections of the pool are busy';
+
+/** For each connection that has been asked: whether it leads to PostgreSQL itself. */
+const direct = new WeakMap<LentClient, boolean>();
+
+/**
+ * For how many milliseconds a connection waits for its cancel request, so that `pool.end()` does, too. If the server has
+ * vanished, the application needs that place in its pool.
+ */
+const cancelTime = 1_000;
 
 /** @param limit after how many milliseconds without an answer the connection is given up. */
 export function throughPgPool(pool: PgPool, limit: number): Access<PostgresQuery> {
@@ -75,6 +84,8 @@ async function sendAlone(pool: PgPool, statement: Statement, limit: number) {
     client.removeListener('error', onError);
   };
   try {
+    if (client.processID && !direct.has(client))
+      direct.set(client, await within(limit, 'no answer', isDirect(client), 'idle'));
     // Overrides the application's `query_timeout`, from pg 8.13 on. Older versions have no limit for one statement.
     const sent = client.query({ ...statement, query_timeout: Math.min(2 * limit, longestTimer) });
     const result = await within(limit, 'no answer', sent, 'idle');
@@ -82,7 +93,11 @@ async function sendAlone(pool: PgPool, statement: Statement, limit: number) {
     return result;
   } catch (error) {
     if (isAnswer(error) || isLost) giveBack(isLost || !isAboutTable(error));
-    else void cancel(pool, client, limit).then(() => giveBack(true));
+    else if (!direct.get(client)) giveBack(true);
+    else
+      void Promise.race([cancel(pool, client, limit), idlePause(cancelTime)]).then(() =>
+        giveBack(true),
+      );
     throw error;
   }
 }

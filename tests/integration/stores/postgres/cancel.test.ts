@@ -1,8 +1,9 @@
 /** What a PostgreSQL server keeps of statements that hang: commits without their standby, and waits for a row. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
+import dns from 'node:dns';
 import { readFile } from 'node:fs/promises';
-import { after, describe, test } from 'node:test';
+import { after, describe, mock, test } from 'node:test';
 import type { LockStore } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { PostgresStore, schema } from 'dlock-js/postgres';
@@ -40,6 +41,15 @@ async function countWaiting(application: string, event = 'SyncRep'): Promise<num
 }
 
 const timeout = 2_000;
+
+/** The names that end in `.test`, and their addresses. */
+const addresses = new Map<string, string>();
+const { lookup } = dns;
+mock.method(dns, 'lookup', (host: string, ...rest: [unknown, (error: Error) => void]) => {
+  const address = host.endsWith('.test') ? addresses.get(host) : host;
+  if (address) Reflect.apply(lookup, dns, [address, ...rest]);
+  else setImmediate(rest[1], new Error(`${host} has moved`));
+});
 
 /** The second try has the same token, and finds the row that the cancelled commit has written on this server alone. */
 async function assertCancels(store: LockStore, application: string): Promise<void> {
@@ -85,14 +95,37 @@ describe('a commit that waits for a standby is cancelled, and is no grant', {
       assert.deepEqual(firstMessages, Array(4).fill(sslRequest));
     });
 
-    for (const mode of ['session', 'transaction'] as const) {
-      test(`${kind}, behind PgBouncer in ${mode} mode`, async () => {
-        await using bouncer = await startPgBouncer(server.port, mode);
-        const application = randomUUID();
-        await using store = await open(`${bouncer.url}?application_name=${application}`, false);
-        await assertCancels(store, application);
+    test(`${kind}, although the name of the server has moved`, async () => {
+      const application = randomUUID();
+      const host = `${application}.test`;
+      addresses.set(host, '127.0.0.1');
+      const url = `${server.url.replace('127.0.0.1', host)}?application_name=${application}`;
+      await using store = await open(url, true);
+      const failed = assert.rejects(store.acquire(application, 'token', 60_000), /no answer/);
+      await eventually('the commit waits', async () => (await countWaiting(application)) === 1);
+      addresses.delete(host);
+      await failed;
+      await eventually('it no longer waits', async () => (await countWaiting(application)) === 0);
+    });
+
+    test(`${kind}, except behind PgBouncer, which gets no cancel request`, async () => {
+      await using bouncer = await startPgBouncer(server.port, 'transaction');
+      const url = new URL(`${bouncer.url}?application_name=${randomUUID()}`);
+      const [links, lengths]: [Link[], number[]] = [[], []];
+      await using proxy = await startProxy(Number(url.port), (link) => {
+        links.push(link);
+        link.client.once('data', (bytes: Buffer) => lengths.push(bytes.length));
+        passOn(link);
       });
-    }
+      url.port = `${proxy.port}`;
+      await using store = await open(url.href, false);
+      await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /no answer/);
+      await eventually('all connections are closed', () =>
+        links.every(({ client }) => client.closed),
+      );
+      const lengthOfCancelRequest = 16;
+      assert.ok(lengths.length > 0 && !lengths.includes(lengthOfCancelRequest));
+    });
   }
 
   test('no statement follows a CREATE TABLE that has been cancelled', async () => {
@@ -151,9 +184,18 @@ describe('a commit that waits for a standby is cancelled, and is no grant', {
 test('a pool whose query method was replaced gets the statements through it', async (t) => {
   const pool = new Pool({ connectionString: server.url });
   t.after(() => pool.end());
-  const { mock } = t.mock.method(pool, 'query');
+  const query = t.mock.method(pool, 'query');
   assert.equal(await new PostgresStore(pool).extend('job', 'nobody', 1), false);
-  assert.equal(mock.callCount(), 1);
+  assert.equal(query.mock.callCount(), 1);
+});
+
+test("the store asks each connection of the application's pool only once where it leads", async (t) => {
+  const pool = new Pool({ connectionString: server.url });
+  t.after(() => pool.end());
+  let answers = 0;
+  pool.on('connect', (client) => Object(client).connection.on('commandComplete', () => answers++));
+  for (let count = 0; count < 5; count++) await new PostgresStore(pool).extend('job', 'nobody', 1);
+  assert.equal(answers, 6);
 });
 
 test("a wait for a locked row causes two errors on the server, and keeps the pool's connection", async (t) => {
