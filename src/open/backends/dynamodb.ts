@@ -1,6 +1,5 @@
 /** DynamoDB: a table in a region of AWS. */
 
-import type { DynamoClient } from '../../stores/dynamodb/index.js';
 import { oneSocket, reportingClose } from '../../stores/shared/pool/agent.js';
 import { connectTimeoutFor, type PooledConnection } from '../../stores/shared/pool/connection.js';
 import { Pool } from '../../stores/shared/pool/index.js';
@@ -10,6 +9,7 @@ import { loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
 import { refusePrefix, timeoutOf } from '../options.js';
 import type { Scheme } from '../url.js';
+import { refreshAfterRefusal, type SigningClient } from './dynamodb-credentials.js';
 
 const scheme: Scheme = {
   names: ['dynamodb'],
@@ -30,8 +30,8 @@ interface Handler {
   handle(request: unknown, options?: { readonly abortSignal?: AbortSignal }): Promise<unknown>;
 }
 
-type Client = DynamoClient & {
-  readonly config: { readonly requestHandler: Handler; readonly credentials: unknown };
+type Client = SigningClient & {
+  readonly config: { readonly requestHandler: Handler };
   getItem(input: object): Promise<unknown>;
   destroy(): void;
 };
@@ -59,7 +59,8 @@ export const dynamodb: Backend = {
     // The SDK fetches credentials from STS with the handler of their client. That must not be the pool, whose pings wait
     // for them. All clients share this one's cache, since the source of the credentials may be down.
     const limits = { connectionTimeout: connectTimeout, socketTimeout: connectTimeout };
-    const credentialSource = createClient({ requestHandler: limits });
+    // With `ignoreCache`, each fetch reads the files of the profiles again.
+    const credentialSource = createClient({ requestHandler: limits, ignoreCache: true });
     // Older versions take the options of the handler for a handler.
     if (!credentialSource.config.requestHandler.handle) throw tooOld(sdk, '3.521');
     const signed = { credentials: credentialSource.config.credentials };
@@ -68,6 +69,7 @@ export const dynamodb: Backend = {
     const settings = { ...generousSizes(mostSockets), timeout, connectTimeout };
     const pool = new Pool(() => new DynamoConnection(createPinger, table), settings);
     const client = createClient({ ...signed, requestHandler: handlerOver(pool) });
+    refreshAfterRefusal(client, timeout / 4);
     const store = new DynamoStore(client, { table, ttl, timeout, owner });
     const close = () => {
       credentialSource.destroy();

@@ -1,4 +1,4 @@
-/** What a login costs the server: one connection, which ends with a goodbye. And credentials are fetched only once. */
+/** What a login costs the server: one connection, which ends with a goodbye. And credentials are fetched only when needed. */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
@@ -56,6 +56,45 @@ test('MySQL counts no aborted connection of a store that is closed, or of the co
   }
   await eventually('the connections have ended', areGone);
   assert.deepEqual(await status('Aborted_c%'), before);
+});
+
+test('DynamoDB: a refused key is read anew, and stays if that fails', async (t) => {
+  let valid = 'first';
+  const server = createServer((request, response) => {
+    const isValid = request.headers.authorization?.includes(`Credential=${valid}/`);
+    const body = isValid ? {} : { __type: 'UnrecognizedClientException', message: 'invalid key' };
+    response.writeHead(isValid ? 200 : 400).end(JSON.stringify(body));
+  });
+  const { env } = process;
+  t.after(() => {
+    process.env = env;
+    server.close();
+  });
+  const file = fresh('credentials');
+  const writeKey = (key: string) =>
+    writeFile(file, `[default]\naws_access_key_id = ${key}\naws_secret_access_key = none\n`);
+  process.env = {
+    AWS_CONFIG_FILE: '/dev/null',
+    AWS_SHARED_CREDENTIALS_FILE: file,
+    AWS_EC2_METADATA_DISABLED: 'true',
+  };
+  await writeKey('first');
+  const endpoint = `http://127.0.0.1:${await listenOnFreePort(server)}`;
+  await using store = await openStore(`dynamodb://local/locks?endpoint=${endpoint}`, {
+    timeout: '1m',
+  });
+  const outcome = () => store.release('job', 'nobody').catch((error) => error.message);
+  assert.equal(await outcome(), false);
+
+  await writeFile(file, '');
+  valid = 'none';
+  assert.equal(await outcome(), 'invalid key');
+  valid = 'first';
+  assert.equal(await outcome(), false);
+
+  await writeKey('second');
+  valid = 'second';
+  await eventually('it has the new key', async () => (await outcome()) === false);
 });
 
 test('DynamoDB: the credentials of a role come from STS, and new connections use them, too', async (t) => {

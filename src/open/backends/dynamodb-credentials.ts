@@ -1,0 +1,37 @@
+/** Fetches credentials anew when DynamoDB refuses them. The SDK keeps a key without an expiry for ever. */
+import { clock } from '../../base/clock.js';
+import { within } from '../../base/time-limit.js';
+import type { DynamoClient } from '../../stores/dynamodb/index.js';
+
+export type SigningClient = DynamoClient & {
+  readonly config: { credentials(options: { forceRefresh: boolean }): Promise<unknown> };
+};
+
+/** The errors for a key that has been rotated or revoked. */
+const refusals = /^(UnrecognizedClient|InvalidSignature|ExpiredToken|AccessDenied)/;
+
+/** For how many milliseconds all refused requests share one fetch. */
+const sharedFor = 2_000;
+
+/**
+ * The SDK keeps the old credentials if the fetch fails.
+ *
+ * @param patience for how many milliseconds a refused request waits for the fetch, so that its repetition succeeds.
+ */
+export function refreshAfterRefusal(client: SigningClient, patience: number): void {
+  let last: { readonly ended: Promise<unknown>; readonly at: number } | undefined;
+  const refresh = () => {
+    if (!last || clock.monotonic() >= last.at + sharedFor) {
+      const fetched = client.config.credentials({ forceRefresh: true });
+      const ended = within(patience, 'no credentials', fetched, 'idle').catch(() => {});
+      last = { ended, at: clock.monotonic() };
+    }
+    return last.ended;
+  };
+  const middleware = (next: (request: unknown) => Promise<unknown>) => (request: unknown) =>
+    next(request).catch(async (error) => {
+      if (refusals.test(Object(error).name)) await refresh();
+      throw error;
+    });
+  client.middlewareStack.add(middleware as never, { step: 'initialize' } as never);
+}
