@@ -11,6 +11,8 @@ export interface MysqlSettings {
   readonly createConnection: typeof createConnection;
   readonly address: Host | Socket;
   readonly config: ConnectionOptions;
+  /** Whether a login without TLS may ask the server for the key that encrypts the password. */
+  readonly allowPublicKeyRetrieval: boolean;
   /** Reads the certificates. */
   readonly readTls: () => MysqlTls;
   /** That of the store, in milliseconds. */
@@ -49,7 +51,7 @@ export class MysqlConnection implements SqlConnection {
    * the handshake make the server block the whole host (`max_connect_errors`).
    */
   async open(onClosed: () => void): Promise<void> {
-    const { createConnection, address, config, readTls } = this.#settings;
+    const { createConnection, address, config, allowPublicKeyRetrieval, readTls } = this.#settings;
     const { ssl, isOptional } = readTls();
     const stream = this.#socket.setNoDelay().setKeepAlive(true).connect(address);
     const greeting = await firstBytes(stream, isWholePacket);
@@ -61,6 +63,8 @@ export class MysqlConnection implements SqlConnection {
       connectTimeout: 0,
       ...(isSecure && { ssl }),
     });
+    // As an option, it would cause a warning in older versions of mysql2, which always allow it.
+    Object.assign(client.config, { allowPublicKeyRetrieval });
     stream.resume().once('close', onClosed);
     await new Promise((resolve, reject) => {
       client.once('connect', resolve).on('error', (error) => {

@@ -21,8 +21,8 @@ const scheme: Scheme = {
   path: /^[^/]+$/,
   socket: 'socket',
   ifSeveralHosts: 'name the primary, or an address that follows it',
-  honoured: `table socket ssl-mode ${files.join(' ')} ssl sslaccept connect_timeout`,
-  skipped: `allowPublicKeyRetrieval characterEncoding charset collation connection_limit encoding parseTime pool
+  honoured: `table socket ssl-mode ${files.join(' ')} ssl sslaccept connect_timeout allowPublicKeyRetrieval`,
+  skipped: `characterEncoding charset collation connection_limit encoding parseTime pool
     pool_timeout reconnect serverTimezone socket_timeout statement_cache_size timezone useUnicode`,
   refused: {
     'ssl=false': 'write ssl-mode=DISABLED',
@@ -47,6 +47,7 @@ export const mysql: Backend = {
       createConnection,
       address: url.address,
       config: configOf(url),
+      allowPublicKeyRetrieval: /^(true|yes|1)$/i.test(url.parameters.allowPublicKeyRetrieval ?? ''),
       readTls,
       timeout,
     };

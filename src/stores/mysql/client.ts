@@ -13,6 +13,7 @@ import {
   throughFunction,
   unpooledExecutor,
 } from '../shared/sql/connections.js';
+import { Stalls } from '../shared/sql/stalls.js';
 import { isAboutTable, isAnswer, isReadOnly } from './errors.js';
 
 /** The part of a pool or a connection of `mysql2/promise` or `mariadb` that the store needs. */
@@ -79,6 +80,8 @@ interface Pool {
     readonly config?: { readonly connectionLimit?: number };
     /** Undocumented: the requests that wait for a connection. */
     readonly _connectionQueue?: { readonly length: number };
+    /** Undocumented: includes the connections that are still logging in. */
+    readonly _allConnections?: { toArray?(): { readonly authorized?: boolean }[] };
   };
 }
 
@@ -95,7 +98,7 @@ export function accessTo(
   }
   const limit = deadAfter(timeout);
   if (typeof client !== 'function') checkClient('mysql2/promise or mariadb', client);
-  if ('getConnection' in client) return accessToPool(client as never, limit);
+  if (Object(client).getConnection) return accessToPool(client as never, timeout);
   const unpooled = (ask: Query) =>
     unpooledExecutor(ask, isReadOnly, 'a pool of mysql2/promise or mariadb');
   if (typeof client === 'function') return unpooled(throughFunction(client, limit));
@@ -112,7 +115,8 @@ const replacementPause = 200;
  * Destroys connections on which a statement fails or gets no answer. The pools do not do that: they wait for a
  * connection whose server has vanished, and that of mariadb keeps connections to a server that has become read-only.
  */
-function accessToPool(pool: Pool, limit: number): Access<Query> {
+function accessToPool(pool: Pool, timeout: number): Access<Query> {
+  const stalls = new Stalls(timeout);
   let replaceAt = -Infinity;
   /** If every statement fails, new connections would keep the server and the pool busy. */
   const shouldReplace = (error: unknown) => {
@@ -129,7 +133,7 @@ function accessToPool(pool: Pool, limit: number): Access<Query> {
         const sent = send(connection, sql, values).finally(() => {
           isInFlight = false;
         });
-        const answer = await within(limit, 'no answer', sent, 'idle');
+        const answer = await stalls.watch(within(deadAfter(timeout), 'no answer', sent, 'idle'));
         connection.release();
         return answer;
       } catch (error) {
@@ -143,6 +147,8 @@ function accessToPool(pool: Pool, limit: number): Access<Query> {
       return pool.totalConnections?.() ?? (pool.pool?.config?.connectionLimit || undefined);
     },
     obstacle() {
+      const all = pool.pool?._allConnections?.toArray?.() ?? [];
+      if (stalls.isStalled || all.some(({ authorized }) => authorized === false)) return undefined;
       // While none is in use, requests of mariadb wait because the pool cannot connect.
       const waiting = pool.activeConnections?.() === 0 ? 0 : pool.taskQueueSize?.();
       const isBusy = (waiting ?? pool.pool?._connectionQueue?.length ?? 0) > 0;

@@ -74,10 +74,11 @@ const pool = 'a pool of pg';
 const accesses = {
   pg(client: PgClient, timeout: number): PostgresAccess {
     const limit = deadAfter(timeout);
-    if (!('Client' in client)) return accessToSingle(client as SinglePgClient, limit);
     const pool = client as PgPool;
+    // The operator `in` would miss a pool behind a Proxy that creates it on first use.
+    if (!pool.Client) return accessToSingle(client as SinglePgClient, limit);
     const openListener = listenerOfPg(() => new pool.Client(pool.options));
-    return Object.assign(throughPgPool(pool, limit), { openListener, usesOneDatabase: true });
+    return Object.assign(throughPgPool(pool, timeout), { openListener, usesOneDatabase: true });
   },
   postgres(sql: PostgresJsClient): PostgresAccess {
     return {

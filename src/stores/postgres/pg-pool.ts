@@ -2,7 +2,9 @@
 import { idlePause, longestTimer } from '../../base/clock.js';
 import { reasonOf } from '../../base/errors.js';
 import { within } from '../../base/time-limit.js';
+import { deadAfter } from '../shared/pool/connection.js';
 import type { Access } from '../shared/sql/connections.js';
+import { Stalls } from '../shared/sql/stalls.js';
 import { type CancellingClient, cancelStatement, isDirect } from './cancel.js';
 import type { PgClient, PgListener, PostgresQuery } from './clients.js';
 import { isAboutTable, isAnswer } from './errors.js';
@@ -15,6 +17,7 @@ export interface PgPool extends PgClient {
   readonly Client: new (options: unknown) => PgListener & CancellingClient;
   /** How many requests wait for a connection. */
   readonly waitingCount?: number;
+  readonly _clients?: readonly { readonly _connecting?: boolean }[];
   connect(): Promise<LentClient>;
 }
 
@@ -37,17 +40,20 @@ const direct = new WeakMap<LentClient, boolean>();
  */
 const cancelTime = 1_000;
 
-/** @param limit after how many milliseconds without an answer the connection is given up. */
-export function throughPgPool(pool: PgPool, limit: number): Access<PostgresQuery> {
+/** @param timeout that of the store, in milliseconds. */
+export function throughPgPool(pool: PgPool, timeout: number): Access<PostgresQuery> {
+  const limit = deadAfter(timeout);
+  const stalls = new Stalls(timeout);
+  const waitsForServer = () => stalls.isStalled || pool._clients?.some((each) => each._connecting);
   return {
     query: preparing(async (statement) => {
       try {
         if (hasOwnQuery(pool)) return await pool.query({ ...statement, query_timeout: limit });
-        return await sendAlone(pool, statement, limit);
+        return await stalls.watch(sendAlone(pool, await pool.connect(), statement, limit));
       } catch (error) {
         // The message of pg for a pool with `connectionTimeoutMillis`.
         const isBusy = reasonOf(error) === 'timeout exceeded when trying to connect';
-        throw isBusy ? new Error(allBusy, { cause: error }) : error;
+        throw isBusy && !waitsForServer() ? new Error(allBusy, { cause: error }) : error;
       }
     }),
     get connections() {
@@ -56,7 +62,7 @@ export function throughPgPool(pool: PgPool, limit: number): Access<PostgresQuery
     obstacle() {
       // Older pools lack this option. Since Node.js 14, they never finish connecting.
       if (pool.options && !pool.options.maxUses) return 'PostgresStore needs pg 8.0.3 or later';
-      return pool.waitingCount ? allBusy : undefined;
+      return pool.waitingCount && !waitsForServer() ? allBusy : undefined;
     },
   };
 }
@@ -72,8 +78,7 @@ function hasOwnQuery(pool: object): boolean {
 }
 
 /** Keeps the connection from the application until the statement has ended, or has been cancelled. */
-async function sendAlone(pool: PgPool, statement: Statement, limit: number) {
-  const client = await pool.connect();
+async function sendAlone(pool: PgPool, client: LentClient, statement: Statement, limit: number) {
   let isLost = false;
   const onError = () => {
     isLost = true;

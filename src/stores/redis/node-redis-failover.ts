@@ -58,7 +58,7 @@ class Failover extends EventEmitter {
   reconnect(): Promise<unknown> {
     const client = this.#client;
     this.#reconnecting ??= (
-      'execute' in client ? reconnectPool(client) : this.#replace(client)
+      Object(client).execute ? reconnectPool(client as Pool) : this.#replace(client as Client)
     ).finally(() => {
       this.#reconnecting = undefined;
     });

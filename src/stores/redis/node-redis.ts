@@ -87,7 +87,7 @@ function evaluatorsOf(client: RedisClient): Evaluators {
       // A cluster of Redis has only database 0. The further ones that Valkey 9 allows are not guarded.
       if (client.getMasters) return direct();
       if (client.getSentinelNode) return throughSentinel(client as Sentinel, keys, direct);
-      if ('execute' in client) return throughPool(client as Pool, keys, send);
+      if (Object(client).execute) return throughPool(client as Pool, keys, send);
       return afterHandshake(client, keys, direct);
     };
   return { evaluate: by('eval'), evaluateDigest: by('evalSha') };

@@ -95,7 +95,11 @@ export class Pool<Connection extends PooledConnection> {
     const { last } = this.#refusals;
     const isBusy = this.#count('busy') > 0;
     if (last && !isBusy) return `the last connection error was: ${reasonOf(last.cause)}`;
-    return isBusy && this.#waiters.length > 0 ? 'all connections of the pool are busy' : undefined;
+    // A stalled server keeps them busy, too.
+    const isAnswering = this.#waiters.answers > 0 && !this.#hasGotStuck(-Infinity);
+    return isBusy && isAnswering && this.#waiters.length > 0
+      ? 'all connections of the pool are busy'
+      : undefined;
   }
 
   /** Resolves once the pool has a connection that works. */

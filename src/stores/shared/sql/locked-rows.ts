@@ -6,10 +6,12 @@
 import { clock, pause } from '../../../base/clock.js';
 import { growingPauses } from '../../../base/pauses.js';
 import { runExclusive } from '../keyed-mutex.js';
+import { Stalls } from './stalls.js';
 
 export class LockedRows {
   readonly #isRowLocked: (error: unknown) => boolean;
   readonly #timeout: number;
+  readonly #stalls: Stalls;
   #waiting = 0;
   /** When a statement last gave up, by the monotonic clock. */
   #gaveUpAt = -Infinity;
@@ -21,6 +23,7 @@ export class LockedRows {
   constructor(isRowLocked: (error: unknown) => boolean, timeout: number) {
     this.#isRowLocked = isRowLocked;
     this.#timeout = timeout;
+    this.#stalls = new Stalls(timeout);
   }
 
   /** How many statements wait for a row. Together they use one connection at most, so they leave room for attempts. */
@@ -30,6 +33,7 @@ export class LockedRows {
 
   /** See `obstacle` of a store. The core's time limit may run out just after that of the statement. */
   get obstacle(): string | undefined {
+    if (this.#stalls.isStalled) return undefined;
     const isLocked = this.#waiting > 0 || clock.monotonic() < this.#gaveUpAt + 1_000;
     return isLocked ? 'an open transaction has locked a row of the table' : undefined;
   }
@@ -38,7 +42,7 @@ export class LockedRows {
   async send<T>(statement: () => Promise<T>): Promise<T> {
     const end = clock.monotonic() + this.#timeout;
     try {
-      return await statement();
+      return await this.#stalls.watch(statement());
     } catch (error) {
       if (!this.#isRowLocked(error)) throw error;
       return this.#repeat(statement, end, error);
@@ -46,7 +50,8 @@ export class LockedRows {
   }
 
   async #repeat<T>(statement: () => Promise<T>, end: number, refusal: unknown): Promise<T> {
-    const unlessLate = () => (clock.monotonic() < end ? statement() : Promise.reject(refusal));
+    const unlessLate = () =>
+      clock.monotonic() < end ? this.#stalls.watch(statement()) : Promise.reject(refusal);
     const pauses = growingPauses(50, 1_000);
     this.#waiting += 1;
     try {

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import dns from 'node:dns';
 import { readFile } from 'node:fs/promises';
 import { after, describe, mock, test } from 'node:test';
-import type { LockStore } from 'dlock-js';
+import { type LockStore, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Client, Pool } from 'pg';
@@ -127,6 +127,17 @@ describe('a commit that waits for a standby is cancelled, and is no grant', {
       assert.ok(lengths.length > 0 && !lengths.includes(lengthOfCancelRequest));
     });
   }
+
+  test('the store does not blame a transaction for the row that its own commit keeps locked', async () => {
+    const application = randomUUID();
+    await using store = await openStore(`${server.url}?application_name=${application}`, {
+      timeout,
+    });
+    const failed = assert.rejects(tryAcquire(store, application), /no answer within 2000 ms$/);
+    await eventually('the commit waits', async () => (await countWaiting(application)) === 1);
+    store.acquire(application, 'other', 60_000).catch(() => {});
+    await failed;
+  });
 
   test('no statement follows a CREATE TABLE that has been cancelled', async () => {
     const links: Link[] = [];

@@ -1,0 +1,39 @@
+/** Notices statements that get no answer. A stalled server also keeps rows locked and pools busy, which are then not the cause. */
+import { clock } from '../../../base/clock.js';
+
+export class Stalls {
+  /** After how many milliseconds a statement is overdue. */
+  readonly #patience: number;
+  /** When each statement in flight was sent, by the monotonic clock. The oldest is first. */
+  readonly #inFlight: number[] = [];
+  #hasLastFailedLate = false;
+
+  /** @param timeout that of the store, in milliseconds. */
+  constructor(timeout: number) {
+    this.#patience = timeout / 2;
+  }
+
+  get isStalled(): boolean {
+    return this.#hasLastFailedLate || this.#isOverdue(this.#inFlight[0] ?? Infinity);
+  }
+
+  /** Settles as `answer` does. */
+  async watch<T>(answer: Promise<T>): Promise<T> {
+    const sentAt = clock.monotonic();
+    this.#inFlight.push(sentAt);
+    try {
+      const result = await answer;
+      this.#hasLastFailedLate = false;
+      return result;
+    } catch (error) {
+      this.#hasLastFailedLate = this.#isOverdue(sentAt);
+      throw error;
+    } finally {
+      this.#inFlight.splice(this.#inFlight.indexOf(sentAt), 1);
+    }
+  }
+
+  #isOverdue(sentAt: number): boolean {
+    return clock.monotonic() > sentAt + this.#patience;
+  }
+}
