@@ -51,6 +51,8 @@ export class Connector {
   readonly #lent = new Set<OwnClient>();
   #current: Connected | undefined;
   #connecting: Promise<Connected> | undefined;
+  /** How many clients are connecting. */
+  #logins = 0;
   /** Resolves `#connecting`, whichever client has taken over. */
   #onAdopted: ((next: Connected) => void) | undefined;
   /** What requests wait for while the current client is doubtful, and the lock that it is asked about. */
@@ -132,7 +134,9 @@ export class Connector {
   #obtainInTime(lock?: string, patience = Infinity): Promise<Connected> {
     const interval = Math.min(this.#timeLimit, patience) / 2;
     const end = clock.monotonic() + Math.min(this.timeout, 2 * patience);
-    const left = () => this.#lastClientAt + interval - clock.monotonic();
+    // The more logins hang, the likelier it is that the server is stalled.
+    const left = () =>
+      this.#lastClientAt + interval * Math.max(1, this.#logins) - clock.monotonic();
     const alarm = new Alarm(() => {
       if (this.#isClosed || clock.monotonic() >= end) return;
       // Requests get the error of the first client.
@@ -234,6 +238,7 @@ export class Connector {
       reported = cause;
       this.#failure = { cause, at: clock.monotonic() };
     };
+    this.#logins++;
     try {
       const connecting = this.#open(client, failed, lock);
       return this.#adopt(await within(this.#timeLimit, 'not connected', connecting, 'idle'));
@@ -242,6 +247,8 @@ export class Connector {
       failed(reported ?? error);
       this.#discard(client);
       throw failure;
+    } finally {
+      this.#logins--;
     }
   }
 

@@ -47,7 +47,7 @@ function redisBackend(kind: string, routes: Backend['routes'], path = ''): Backe
 }
 
 /** The SDK of AWS is installed for the tests only, where an import in `src/` does not look. */
-function findSdkFromSources(): void {
+export function findSdkFromSources(): void {
   const hook = `export const resolve = (name, context, next) =>
     next(name, name === '@aws-sdk/client-dynamodb' ? { ...context, parentURL: ${JSON.stringify(import.meta.url)} } : context)`;
   register(`data:text/javascript,${encodeURIComponent(hook)}`);

@@ -13,7 +13,7 @@ import { mysqlWithoutTls } from '../../support/servers/kinds.js';
 import { listenOnFreePort } from '../../support/servers/ports.js';
 import { startPostgres } from '../../support/servers/postgres.js';
 import { startMysql } from '../../support/servers.js';
-import { starts } from './backends.js';
+import { findSdkFromSources, starts } from './backends.js';
 
 for (const [name, start, path] of [
   ['PostgreSQL', () => startPostgres(), ''],
@@ -59,6 +59,7 @@ test('MySQL counts no aborted connection of a store that is closed, or of the co
 });
 
 test('DynamoDB: a refused key is read anew, and stays if that fails', async (t) => {
+  findSdkFromSources();
   let valid = 'first';
   const server = createServer((request, response) => {
     const isValid = request.headers.authorization?.includes(`Credential=${valid}/`);

@@ -252,10 +252,17 @@ export class Pool<Connection extends PooledConnection> {
     const [working, opening] = [this.size, this.#count('opening')];
     const forRenewal = working < most + reserve ? this.#renewals.patience : Infinity;
     const forLogin = opening === 1 && working + 1 < usual ? connectTimeout / 2 : Infinity;
-    let silentSince = this.#refusals.last?.at ?? -Infinity;
-    for (const { state, since } of this.#members)
-      if (state === 'busy' || state === 'opening') silentSince = Math.max(silentSince, since);
-    return silentSince === -Infinity ? Infinity : silentSince + Math.min(forRenewal, forLogin);
+    const patience = Math.min(forRenewal, forLogin);
+    if (patience === Infinity) return Infinity;
+    const silent = [...this.#members].filter(
+      ({ state }) => state === 'busy' || state === 'opening',
+    );
+    const times = silent.map(({ since }) => since);
+    const first = Math.min(...times);
+    const last = Math.max(...times, this.#refusals.last?.at ?? -Infinity);
+    // The more new connections are silent too, the likelier it is that the server is stalled.
+    const tries = silent.filter(({ createdAt }) => createdAt >= first).length;
+    return last === -Infinity ? Infinity : last + patience * Math.max(1, tries);
   }
 
   async #open(): Promise<void> {
