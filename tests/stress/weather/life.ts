@@ -1,9 +1,11 @@
 /**
  * One life of an opened store: spells of bad weather, each followed by calm until the store has recovered. It checks
- * five invariants:
+ * these invariants:
  *
  * - `safety`: the process does not crash, a rival never gets a lock that is held, and a free lock is never called held.
  * - `harm`: while the store has a connection that works, no request fails.
+ * - `progress`: no lease is lost while the store has a connection that works, or could open one.
+ * - `rest`: an idle store with a pool ends up with no connection, and every idle store follows an address that has moved.
  * - `appetite`: the store opens few connections in bad weather, does not grow at a stalled server, and opens almost none
  *   in calm weather.
  * - `recovery`: two timeouts after a spell, all requests succeed, and a waiting caller gets its lock.
@@ -15,19 +17,19 @@ import type { Mutant } from '../../simulation/core.js';
 import { randomFrom } from '../../simulation/world.js';
 import { open } from '../../support/every-store.js';
 import { Network, type NetworkWeather, networkWeathers } from './network.js';
-import { isSheltered, isStalling, type Plan, type Spell } from './plan.js';
+import { isSheltered, isStalling, needsNewConnection, type Plan, type Spell } from './plan.js';
 import { type Server, type ServerKind, type ServerWeather, serverKinds } from './servers.js';
 import { Crash, Subject } from './subject.js';
 
-export type Invariant = 'safety' | 'harm' | 'appetite' | 'recovery' | 'end';
+export type Invariant = 'safety' | 'harm' | 'progress' | 'rest' | 'appetite' | 'recovery' | 'end';
 
 export interface Violation {
   readonly invariant: Invariant;
   readonly seen: string;
 }
 
-/** In milliseconds: twice the default `timeout`, and a margin for a busy machine. */
-const twoTimeouts = 2 * 5_000 + 3_000;
+/** For a busy machine, in milliseconds. */
+const margin = 3_000;
 const roundPause = 250;
 
 const limits = {
@@ -38,6 +40,8 @@ const limits = {
   calmDials: 3,
   /** While requests hang: one connection for notifications, and three while old ones are cancelled or pinged. */
   growth: 4,
+  /** In addition, while short leases try to get a connection that works. */
+  forRenewals: 2,
   /**
    * The same with a connection for each request: up to 64 attempts and a few others. On etcd, as many may have just timed
    * out, and keep their connections for another second.
@@ -54,6 +58,7 @@ export async function live(plan: Plan, mutant?: Mutant): Promise<Violation[]> {
   await using rival = await open(server.rivalUrl, { timeout: '30s' });
   using subject = await Subject.start(
     server.url.replace(`:${server.port}`, `:${proxy.port}`),
+    plan,
     mutant,
   );
   return await new Life(plan, { server, network, rival, subject }).run();
@@ -84,6 +89,8 @@ class Life {
       await this.#parties.subject.tell('hold', 'held');
       for (const [index, spell] of spells.entries()) {
         this.#when = `spell ${index + 1}, ${JSON.stringify(spell)}`;
+        if (spell.lull === 'idle') await this.#idle();
+        if (spell.lull === 'moved') await this.#move();
         await (index < spells.length - 1
           ? this.#outlast(spell, `awaited ${index}`)
           : this.#closeIn(spell));
@@ -94,6 +101,33 @@ class Life {
       this.#violate('safety', `the process has crashed: ${error.message}`);
     }
     return this.#violations;
+  }
+
+  async #idle(): Promise<void> {
+    const { subject } = this.#parties;
+    const { idleTime }: ServerKind = serverKinds[this.#plan.store];
+    if (idleTime === undefined) return;
+    await subject.tell('letGo');
+    const deadline = performance.now() + idleTime + margin;
+    while ((await this.#connections()) > 0 && performance.now() < deadline) await sleep(roundPause);
+    const left = await this.#connections();
+    if (left > 0) this.#violate('rest', `the idle store keeps ${left} connections`);
+    await subject.tell('hold', 'held');
+  }
+
+  /** Moves the address to a new server, and back again. */
+  async #move(): Promise<void> {
+    const { network, server, subject } = this.#parties;
+    await using successor: Server = await serverKinds[this.#plan.store].start();
+    for (const { port, rivalUrl } of [successor, server]) {
+      await subject.tell('letGo');
+      network.target = port;
+      await subject.tell('skipMinute');
+      await subject.tell('hold', 'held');
+      await using newcomer = await open(rivalUrl, { timeout: '30s' });
+      await using lease = await tryAcquire(newcomer, 'held');
+      if (lease) this.#violate('rest', 'the store has taken a lock at the former server');
+    }
   }
 
   async #outlast(spell: Spell, awaited: string): Promise<void> {
@@ -111,7 +145,7 @@ class Life {
     }
     if (isServed) this.#violate('safety', "a waiting caller got the rival's lock");
     await blocker?.release();
-    if (served && !(await endsInTime(served)))
+    if (served && !(await this.#endsInTime(served)))
       this.#violate('recovery', 'the waiting caller does not get the free lock');
     if ((await tryAcquire(rival, 'held')) && (await subject.tell('isHolding'))) {
       this.#violate('safety', 'the rival got the lock that the process holds');
@@ -127,22 +161,30 @@ class Life {
   async #endure(spell: Spell): Promise<Promise<string[]>[]> {
     const { network, subject } = this.#parties;
     if (spell.isAfterSilence) await subject.tell('skipMinute');
+    else await subject.tell('takeShortLeases');
+    const keepsLeases = !spell.isAfterSilence && (isSheltered(spell) || needsNewConnection(spell));
+    const duration = Math.max(spell.duration, keepsLeases ? this.#plan.ttl : 0);
     const before = await this.#connections();
     const [start, dials] = [performance.now(), network.dials];
     await this.#change(spell, 'begin');
     const rounds: Promise<string[]>[] = [];
     const counts: number[] = [];
-    for (const end = performance.now() + spell.duration; performance.now() < end; ) {
+    for (const end = performance.now() + duration; performance.now() < end; ) {
       rounds.push(this.#round(spell.callers));
       // On a busy machine, a single connection may not keep up with four rounds a second.
       await Promise.all([sleep(roundPause), isSheltered(spell) && rounds.at(-1)]);
       counts.push(await this.#connections());
     }
+    const lost = await subject.tell('releaseShortLeases');
+    if (keepsLeases && lost > 0) this.#violate('progress', `${lost} leases are lost`);
     const { isGenerous }: ServerKind = serverKinds[this.#plan.store];
     const growth =
       isGenerous && spell.weather !== 'stalled' ? limits.generousGrowth : limits.growth;
     // The weather of a server takes a moment to begin, in which the pool may still grow.
-    const allowed = Math.max(2, before, counts[0] ?? 0) + growth;
+    const allowed =
+      Math.max(2, before, counts[0] ?? 0) +
+      growth +
+      (spell.isAfterSilence ? 0 : limits.forRenewals);
     if (isStalling(spell) && Math.max(...counts) > allowed) {
       this.#violate(
         'appetite',
@@ -151,8 +193,7 @@ class Life {
     }
     const [seconds, made] = [(performance.now() - start) / 1_000, network.dials - dials];
     // If connections work for a while, the store may open as many as its load needs.
-    const canGrow =
-      isStalling(spell) || spell.weather === 'flapping' || spell.weather === 'forgotten';
+    const canGrow = isStalling(spell) || spell.weather === 'flapping' || needsNewConnection(spell);
     if (!canGrow && made > before + limits.firstDials + limits.dialsPerSecond * seconds) {
       this.#violate('appetite', `${made} new connections in ${seconds.toFixed(1)} s`);
     }
@@ -161,7 +202,7 @@ class Life {
 
   /** Makes rounds until three in a row succeed. */
   async #recover(): Promise<void> {
-    const deadline = performance.now() + twoTimeouts;
+    const deadline = performance.now() + this.#twoTimeouts;
     for (let successes = 0; successes < 3; await sleep(roundPause)) {
       const isLate = performance.now() > deadline;
       const [error] = await this.#round(3);
@@ -189,8 +230,9 @@ class Life {
     if (retained > limits.retainedSockets)
       this.#violate('end', `${retained} closed sockets cannot be collected`);
     await this.#endure(spell);
-    if (!(await endsInTime(subject.tell('close')))) this.#violate('end', 'close() does not end');
-    else if (!(await endsInTime(subject.letEnd())))
+    if (!(await this.#endsInTime(subject.tell('close'))))
+      this.#violate('end', 'close() does not end');
+    else if (!(await this.#endsInTime(subject.letEnd())))
       this.#violate('end', 'the process does not end after close()');
     await this.#change(spell, 'end');
   }
@@ -222,10 +264,14 @@ class Life {
     if (this.#violations.some((violation) => violation.invariant === invariant)) return;
     this.#violations.push({ invariant, seen: `${seen} (${this.#when})` });
   }
-}
 
-/** Rejects if `result` does. */
-function endsInTime(result: Promise<unknown>): Promise<boolean> {
-  const late = sleep(twoTimeouts, false, { ref: false });
-  return Promise.race([result.then(() => true), late]);
+  get #twoTimeouts(): number {
+    return 2 * this.#plan.timeout + margin;
+  }
+
+  /** Rejects if `result` does. */
+  #endsInTime(result: Promise<unknown>): Promise<boolean> {
+    const late = sleep(this.#twoTimeouts, false, { ref: false });
+    return Promise.race([result.then(() => true), late]);
+  }
 }

@@ -47,7 +47,10 @@ async function liveInTurn(): Promise<void> {
     const violations = await live(plan);
     if (violations.length > 0) failed++;
     const lines = violations.map(({ invariant, seen }) => `\n  ${invariant}: ${seen}`);
-    console.log(`${plan.store} --seed ${plan.seed}: ${lines.join('') || 'no violation'}`);
+    const options = `ttl ${plan.ttl}, timeout ${plan.timeout}`;
+    console.log(
+      `${plan.store} --seed ${plan.seed} (${options}): ${lines.join('') || 'no violation'}`,
+    );
   }
 }
 

@@ -1,14 +1,15 @@
 /** Faults that are planted in the library, each with a life in which it must break an invariant. */
 import type { Mutant } from '../../simulation/core.js';
 import type { Invariant } from './life.js';
-import type { Weather } from './plan.js';
+import type { Plan, Spell, Weather } from './plan.js';
 import type { StoreName } from './servers.js';
 
-export interface WeatherMutant extends Mutant {
+export interface WeatherMutant extends Mutant, Partial<Pick<Plan, 'ttl' | 'timeout'>> {
   readonly store: StoreName;
   readonly weather: Weather;
   /** In milliseconds. Default: 20 000. */
   readonly duration?: number;
+  readonly before?: Pick<Spell, 'lull' | 'isAfterSilence'>;
   readonly breaks: Invariant;
   /** What the violation must say. */
   readonly seen: RegExp;
@@ -107,5 +108,65 @@ export const weatherMutants: readonly WeatherMutant[] = [
     weather: 'refused',
     breaks: 'end',
     seen: /does not end/,
+  },
+  {
+    name: 'a store never learns that its locks have ended',
+    file: 'lease/local-locks.ts',
+    text: 'this.#counter?.countLocks(-1);',
+    replacement: '',
+    store: 'postgres',
+    weather: 'down',
+    duration: 2_000,
+    before: { lull: 'idle' },
+    breaks: 'rest',
+    seen: /keeps 1 connections/,
+  },
+  {
+    name: 'a holder gives up its last connection',
+    file: 'stores/shared/pool/index.ts',
+    text: 'this.#locks += change;',
+    replacement: '',
+    store: 'postgres',
+    weather: 'full',
+    duration: 2_000,
+    before: { isAfterSilence: true },
+    breaks: 'harm',
+    seen: /requests have failed/,
+  },
+  {
+    name: 'after a silence, the old client comes first',
+    file: 'open/connector.ts',
+    text: 'if (health.isResting) {',
+    replacement: 'if (false) {',
+    store: 'redis',
+    weather: 'down',
+    duration: 2_000,
+    before: { lull: 'moved' },
+    breaks: 'rest',
+    seen: /former server/,
+  },
+  {
+    name: 'a pool does not hear of renewals',
+    file: 'stores/shared/pool/index.ts',
+    text: 'this.#renewals.add(ttl);',
+    replacement: '',
+    store: 'postgres',
+    weather: 'forgotten',
+    duration: 2_000,
+    timeout: 10_000,
+    breaks: 'progress',
+    seen: /leases are lost/,
+  },
+  {
+    name: 'a login that hangs blocks the next client',
+    file: 'open/connector.ts',
+    text: 'Math.min(this.#timeLimit, patience) / 2',
+    replacement: 'this.#timeLimit',
+    store: 'redis',
+    weather: 'failover',
+    duration: 2_000,
+    timeout: 10_000,
+    breaks: 'progress',
+    seen: /leases are lost/,
   },
 ];

@@ -12,7 +12,10 @@ import { type Link, startProxy } from '../../support/proxy/proxy.js';
  * - `stalled`: their answers are held back.
  * - `slow`: the same, but logins and pings are answered.
  *
- * `forgotten`: the open connections are never answered again, as behind a router that has forgotten them.
+ * What happens to the open connections:
+ * - `forgotten`: they are never answered again, as behind a router that has forgotten them. New ones work.
+ * - `hung login`: they are cut. The next one is never answered, and later ones work.
+ * - `failover`: they are forgotten, and the next one is never answered either.
  */
 export const networkWeathers = [
   'refused',
@@ -22,6 +25,8 @@ export const networkWeathers = [
   'stalled',
   'slow',
   'forgotten',
+  'hung login',
+  'failover',
 ] as const;
 export type NetworkWeather = (typeof networkWeathers)[number];
 
@@ -35,9 +40,12 @@ interface Connection extends Link {
 export class Network {
   /** How many connections the store has opened. */
   dials = 0;
+  /** The port of the server to which new connections lead. */
+  target = NaN;
   readonly #connections = new Set<Connection>();
   readonly #random: () => number;
   #weather: NetworkWeather | undefined;
+  #ignoresNext = false;
 
   constructor(random: () => number) {
     this.#random = random;
@@ -45,7 +53,11 @@ export class Network {
 
   /** @param delay is added to each round trip, in milliseconds. */
   listen(target: number, delay: number) {
-    return startProxy(target, (link) => this.#accept(link, delay));
+    this.target = target;
+    return startProxy(
+      () => this.target,
+      (link) => this.#accept(link, delay),
+    );
   }
 
   /** How many connections are open, apart from those that will never be answered. */
@@ -55,9 +67,10 @@ export class Network {
 
   set(weather: NetworkWeather | undefined): void {
     this.#weather = weather;
+    this.#ignoresNext = weather === 'hung login' || weather === 'failover';
     for (const connection of this.#connections) {
-      if (weather === 'down') connection.cut();
-      if (weather === 'forgotten') connection.isSilent = true;
+      if (weather === 'down' || weather === 'hung login') connection.cut();
+      if (weather === 'forgotten' || weather === 'failover') connection.isSilent = true;
       for (const bytes of connection.heldBack.splice(0)) connection.client.write(bytes);
     }
   }
@@ -77,10 +90,11 @@ export class Network {
     }
     const connection: Connection = {
       ...link,
-      isSilent: this.#weather === 'ignored',
+      isSilent: this.#weather === 'ignored' || this.#ignoresNext,
       isAboutLock: false,
       heldBack: [],
     };
+    this.#ignoresNext = false;
     this.#connections.add(connection);
     const later = (step: () => void) => (delay > 0 ? setTimeout(step, delay) : step());
     client.on('data', (bytes: Buffer) => {

@@ -41,6 +41,8 @@ export interface ServerKind {
   readonly weathers: readonly ServerWeather[];
   /** Whether a store may open a connection for each request that hangs, as long as the server answers pings. */
   readonly isGenerous?: true;
+  /** After how many milliseconds an idle store has no connection left. Undefined if it keeps its client. */
+  readonly idleTime?: number;
   start(): Promise<Server>;
 }
 
@@ -121,6 +123,7 @@ export const serverKinds = {
 
   postgres: {
     weathers: weathersOf(ofPostgres),
+    idleTime: 10_000,
     async start() {
       // The server runs as another user.
       const folder = temporaryDirectory();
@@ -145,6 +148,7 @@ export const serverKinds = {
 
   mysql: {
     weathers: weathersOf(ofMysql),
+    idleTime: 10_000,
     async start() {
       const server = await startMysql();
       const admin = (await createConnection({ uri: server.url, multipleStatements: true })).on(
@@ -185,9 +189,19 @@ export const serverKinds = {
     },
   },
 
-  etcd: { weathers: [], isGenerous: true, start: () => stores.etcd.start().then(plain) },
+  etcd: {
+    weathers: [],
+    isGenerous: true,
+    idleTime: 30_000,
+    start: () => stores.etcd.start().then(plain),
+  },
   memcache: { weathers: [], start: () => stores.memcache.start().then(plain) },
-  dynamodb: { weathers: [], isGenerous: true, start: () => stores.dynamodb.start().then(plain) },
+  dynamodb: {
+    weathers: [],
+    isGenerous: true,
+    idleTime: 30_000,
+    start: () => stores.dynamodb.start().then(plain),
+  },
 } satisfies Record<string, ServerKind>;
 
 export type StoreName = keyof typeof serverKinds;

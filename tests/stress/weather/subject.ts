@@ -2,6 +2,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { type Mutant, mutating } from '../../simulation/core.js';
 import { compileWith, ended, forkCompiled } from '../../support/workers.js';
+import type { Plan } from './plan.js';
 import type { Orders } from './worker.js';
 
 /** The process has failed, or has ended too early. The message is what it has printed. */
@@ -17,8 +18,8 @@ export class Subject implements Disposable {
   #orders = 0;
   #printed = '';
 
-  private constructor(program: string, url: string) {
-    this.#process = forkCompiled(program, [url], { stdio: ['ignore', 'ignore', 'pipe', 'ipc'] });
+  private constructor(program: string, args: string[]) {
+    this.#process = forkCompiled(program, args, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'] });
     this.#process.stderr?.on('data', (text) => {
       this.#printed += text;
     });
@@ -31,12 +32,12 @@ export class Subject implements Disposable {
     this.#crashed.catch(() => {}); // in the end, it exits without an order
   }
 
-  static async start(url: string, mutant?: Mutant): Promise<Subject> {
+  static async start(url: string, { ttl, timeout }: Plan, mutant?: Mutant): Promise<Subject> {
     intact ??= compileWith(file, []);
-    const subject = new Subject(
-      await (mutant ? compileWith(file, [mutating(mutant)]) : intact),
+    const subject = new Subject(await (mutant ? compileWith(file, [mutating(mutant)]) : intact), [
       url,
-    );
+      JSON.stringify({ ttl, timeout }),
+    ]);
     await subject.#answerTo(0);
     return subject;
   }

@@ -1,7 +1,7 @@
 /**
  * One life on each store, always with the same plan. `npm run stress weather` runs many.
  *
- * It runs alone: in some spells, eight callers share one connection, and all must be served within the default `timeout`.
+ * It runs alone: in some spells, eight callers share one connection, and all must be served within `timeout`.
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
@@ -23,6 +23,9 @@ describe('an opened store in bad weather', { concurrency: true }, () => {
       { weather: 'ignored', duration: 8_000, callers: 8, hasWaiter: true },
       { weather: 'refused', duration: 2_000, callers: 1 },
     ] as const;
-    assert.deepEqual(await live({ store: 'mongodb', seed: 2, delay: 10, spells }), []);
+    assert.deepEqual(
+      await live({ store: 'mongodb', seed: 2, ttl: 6_000, timeout: 5_000, delay: 10, spells }),
+      [],
+    );
   });
 });

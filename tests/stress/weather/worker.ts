@@ -1,4 +1,4 @@
-/** The process whose store is tested. It holds one lease for its whole life, and does what its parent tells it. */
+/** The process whose store is tested. It holds one long lease, except in a lull, and does what its parent tells it. */
 import { randomUUID } from 'node:crypto';
 import { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -18,14 +18,15 @@ const system = clock;
 let skipped = 0;
 useClock({ ...system, wall: () => system.wall() + skipped });
 
-const store = await openStore(process.argv[2]);
+const store = await openStore(process.argv[2], JSON.parse(`${process.argv[3]}`));
 const stop = new AbortController();
 const { signal } = stop;
 let lease: Lease;
+let shortLeases: Lease[] = [];
 let isExtending = false;
 
 async function takeAndRelease(): Promise<void> {
-  const taken = await tryAcquire(store, randomUUID(), { signal });
+  const taken = await tryAcquire(store, randomUUID(), { signal, ttl: '30s' });
   if (!taken) throw new Error('a free lock was called held');
   await taken.release();
 }
@@ -41,6 +42,25 @@ async function extend(): Promise<void> {
 const orders = {
   async hold(name: string) {
     lease = await acquire(store, name, { ttl: '2h' });
+  },
+
+  async letGo() {
+    await lease.release();
+    await orders.settle();
+  },
+
+  /** Takes leases with the ttl of the store, which are renewed in the background. */
+  async takeShortLeases() {
+    shortLeases = [];
+    while (shortLeases.length < 5) shortLeases.push(await acquire(store, randomUUID()));
+  },
+
+  /** Resolves to how many of them were lost. */
+  async releaseShortLeases(): Promise<number> {
+    const leases = shortLeases.splice(0);
+    const lost = leases.filter(({ held }) => !held).length;
+    for (const each of leases) each.release().catch(() => {});
+    return lost;
   },
 
   isHolding: async () => lease.held,
@@ -63,7 +83,7 @@ const orders = {
     }
   },
 
-  settle: () => settled(store, { wait: '1m' }),
+  settle: () => settled(store, { wait: '2m' }),
 
   /** The system time jumps, as it does for a process that was frozen while it had no request in flight. */
   async skipMinute() {
