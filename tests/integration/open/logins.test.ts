@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { locked } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
+import mysql2 from 'mysql2';
 import { createConnection } from 'mysql2/promise';
 import { eventually } from '../../../src/testing/fixture.js';
 import { dlock, fresh } from '../../support/command.js';
@@ -56,6 +57,19 @@ test('MySQL counts no aborted connection of a store that is closed, or of the co
   }
   await eventually('the connections have ended', areGone);
   assert.deepEqual(await status('Aborted_c%'), before);
+});
+
+test('MySQL: allowPublicKeyRetrieval reaches the client, without a warning', async (t) => {
+  await using server = await startMysql(mysqlWithoutTls);
+  const query = t.mock.method(Object(mysql2).Connection.prototype, 'query');
+  const warn = t.mock.method(console, 'error');
+  for (const isAllowed of [true, false]) {
+    const url = `${server.url}/mysql?allowPublicKeyRetrieval=${isAllowed}`;
+    await using store = await openStore(url, { timeout: '1m' });
+    await store.extend('job', 'nobody', 1);
+    assert.equal(Object(query.mock.calls.at(-1)?.this).config.allowPublicKeyRetrieval, isAllowed);
+  }
+  assert.equal(warn.mock.callCount(), 0);
 });
 
 test('DynamoDB: a refused key is read anew, and stays if that fails', async (t) => {

@@ -276,6 +276,25 @@ rule('a silent node costs only its own locks', 'one address serves all locks', {
 });
 
 rule(
+  'a renewal leaves a silent endpoint in time, however long timeout is',
+  'it has no list of endpoints',
+  {
+    async etcd({ routes: [route] }) {
+      await using store = await working(
+        `etcd://127.0.0.1:${route.port},127.0.0.1:${route.target}`,
+        60_000,
+      );
+      const lease = await acquire(store, 'renewed', { ttl: '3s' });
+      const letGo = route.hold();
+      await eventually('the first renewal is overdue', () => lease.remaining < 1_800);
+      await eventually('it is renewed or lost', () => lease.remaining > 1_800 || !lease.held);
+      letGo();
+      assert.equal(await lease.release(), true);
+    },
+  },
+);
+
+rule(
   'an error names a closed port, also if the store has worked before',
   async ({ url, routes }) => {
     await using connected = await working(url, 2_000);
