@@ -63,6 +63,7 @@ export class Connector {
   #lastClientAt = -Infinity;
   #nextClientAt = -Infinity;
   #failure: { readonly cause: unknown; readonly at: number } | undefined;
+  #isClosing = false;
   #isClosed = false;
 
   /** @param onReplaced is called with the store over each client but the first. */
@@ -119,6 +120,11 @@ export class Connector {
     return connection;
   }
 
+  /** Ends rule 6. MongoDB's driver cannot break off a login, which would keep the process alive after `close`. */
+  prepareToClose(): void {
+    this.#isClosing = true;
+  }
+
   /** Never rejects. */
   close(): Promise<unknown> {
     this.#isClosed = true;
@@ -138,7 +144,7 @@ export class Connector {
     const left = () =>
       this.#lastClientAt + interval * Math.max(1, this.#logins) - clock.monotonic();
     const alarm = new Alarm(() => {
-      if (this.#isClosed || clock.monotonic() >= end) return;
+      if (this.#isClosing || clock.monotonic() >= end) return;
       // Requests get the error of the first client.
       if (left() <= 0) outsideCallers(() => this.#createClient(lock)).catch(() => {});
       alarm.setIn(left());

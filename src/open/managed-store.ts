@@ -104,6 +104,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
   /** Ignores failures: locks expire by themselves, and an outage must not keep an application from shutting down. */
   async #close(): Promise<void> {
     const { timeout: wait, connection } = this.#connector;
+    this.#connector.prepareToClose();
     if (connection) await settled(this, { wait }).catch(() => {});
     this.#isClosed = true;
     const closed = Promise.all([this.#watches.close(), this.#connector.close()]);
