@@ -5,7 +5,6 @@
 import type { ClientRequest } from 'node:http';
 import { clock } from '../../base/clock.js';
 import { TimeLimit } from '../../base/time-limit.js';
-import { patienceFor } from '../shared/pool/renewals.js';
 import { EtcdError, invalidArgument, type Json, unauthenticated, unavailable } from './answers.js';
 import { type Credentials, Login } from './login.js';
 import { type EtcdTls, NoAnswer, Transport } from './transport.js';
@@ -29,6 +28,10 @@ export interface Stream {
 
 /** The part of the time limit after which a request moves on to the next of several endpoints. */
 const shareOfTimeout = 0.4;
+/** The same for a renewal, which gives up after a third of its ttl. */
+const shareOfTtl = 0.3;
+/** etcd usually rounds a shorter ttl up to this, in milliseconds. */
+const shortestLease = 2_000;
 /** The interval of the TCP probes by which a stream notices a dead connection, in milliseconds. */
 const probeInterval = 5_000;
 
@@ -42,6 +45,8 @@ export class Gateway {
   readonly #answered = new Map<Transport, number>();
   /** Counts up with each change of the endpoint. */
   #current = 0;
+  /** The endpoint that a renewal has left. The gateway returns to it if it answers before any other. */
+  #leftEarly: Transport | undefined;
 
   constructor(endpoints: readonly string[], { timeout, tls, credentials }: GatewayOptions) {
     this.#endpoints = endpoints.map((origin) => new Transport(origin, tls, timeout));
@@ -62,13 +67,16 @@ export class Gateway {
     return this.#endpoints.map(({ pool }) => pool);
   }
 
-  /** Runs the requests of a renewal. If the endpoint is silent for too long for this ttl, the next try goes to another. */
+  /** Runs the requests of a renewal. If the endpoint is silent until that gives up, the next try goes to another. */
   async renew<T>(ttl: number, requests: () => Promise<T>): Promise<T> {
-    const [endpoint, patience] = [this.#endpoint, patienceFor(ttl)];
+    const endpoint = this.#endpoint;
+    const patience = shareOfTtl * Math.max(ttl, shortestLease);
     endpoint.pool.expectRenewal(ttl);
     const leaveIfSilent = () => {
       const silence = clock.monotonic() - (this.#answered.get(endpoint) ?? -Infinity);
-      if (silence > patience / 2) this.#switchFrom(endpoint);
+      if (silence < patience / 2 || endpoint !== this.#endpoint) return;
+      this.#switchFrom(endpoint);
+      this.#leftEarly = endpoint;
     };
     const limit = new TimeLimit(patience, leaveIfSilent, 'idle');
     return requests().finally(() => limit.end());
@@ -132,6 +140,9 @@ export class Gateway {
       try {
         const answer = await endpoint.ask(path, text, headers, limit);
         this.#answered.set(endpoint, clock.monotonic());
+        while (endpoint === this.#leftEarly && endpoint !== this.#endpoint)
+          this.#switchFrom(this.#endpoint);
+        this.#leftEarly = undefined;
         return answer;
       } catch (error) {
         const isSilent = error instanceof NoAnswer;
