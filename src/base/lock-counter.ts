@@ -4,7 +4,8 @@
  */
 
 export interface LockCounter {
-  countLocks(change: 1 | -1): void;
+  /** @param cause `lost` if no release follows. */
+  countLocks(change: 1 | -1, cause?: 'lost'): void;
 }
 
 /** The counter is a plain property, so that it also works through a Proxy, and from another copy of this package. */
@@ -17,8 +18,8 @@ export function counterOf(store: object): LockCounter | undefined {
 /** Passes each change on to all these counters. */
 export function combined(counters: readonly (LockCounter | undefined)[]): LockCounter {
   return {
-    countLocks(change) {
-      for (const counter of counters) counter?.countLocks(change);
+    countLocks(change, cause) {
+      for (const counter of counters) counter?.countLocks(change, cause);
     },
   };
 }

@@ -72,7 +72,7 @@ export class LocalLock {
     if (index < 0) return;
     this.leases.splice(index, 1);
     this.queue?.leaseEnded(lease, release, after);
-    this.#forgetIfUnused();
+    this.#forgetIfUnused(release ? undefined : 'lost');
   }
 
   close(): void {
@@ -80,9 +80,9 @@ export class LocalLock {
     this.#forgetIfUnused();
   }
 
-  #forgetIfUnused(): void {
+  #forgetIfUnused(cause?: 'lost'): void {
     if (this.queue || this.leases.length > 0 || this.#locks[this.#name] !== this) return;
     delete this.#locks[this.#name];
-    this.#counter?.countLocks(-1);
+    this.#counter?.countLocks(-1, cause);
   }
 }

@@ -24,7 +24,7 @@ import { within } from '../../../base/time-limit.js';
 import { deadAfter, graceOf, type PooledConnection, type Verdict } from './connection.js';
 import { Member, type State } from './member.js';
 import { Refusals } from './refusals.js';
-import { Renewals } from './renewals.js';
+import { nextRescue, Renewals } from './renewals.js';
 import type { PoolSettings } from './settings.js';
 import { Waiters } from './waiters.js';
 
@@ -108,10 +108,10 @@ export class Pool<Connection extends PooledConnection> {
   }
 
   /** See `LockCounter`. */
-  countLocks(change: 1 | -1): void {
+  countLocks(change: 1 | -1, cause?: 'lost'): void {
     this.#shrink();
     this.#locks += change;
-    this.#countedAt = now();
+    if (cause !== 'lost') this.#countedAt = now();
   }
 
   /** Announces the renewal of a lease with this ttl, in milliseconds. */
@@ -254,15 +254,7 @@ export class Pool<Connection extends PooledConnection> {
     const forLogin = opening === 1 && working + 1 < usual ? connectTimeout / 2 : Infinity;
     const patience = Math.min(forRenewal, forLogin);
     if (patience === Infinity) return Infinity;
-    const silent = [...this.#members].filter(
-      ({ state }) => state === 'busy' || state === 'opening',
-    );
-    const times = silent.map(({ since }) => since);
-    const first = Math.min(...times);
-    const last = Math.max(...times, this.#refusals.last?.at ?? -Infinity);
-    // The more new connections are silent too, the likelier it is that the server is stalled.
-    const tries = silent.filter(({ createdAt }) => createdAt >= first).length;
-    return last === -Infinity ? Infinity : last + patience * Math.max(1, tries);
+    return nextRescue([...this.#members], patience, this.#refusals.last?.at);
   }
 
   async #open(): Promise<void> {

@@ -23,6 +23,8 @@ export class Member<Connection extends PooledConnection> {
   #sentAt = NaN;
   #answeredAt = NaN;
   #isDoubted = false;
+  /** How many requests it has been given. */
+  uses = 0;
   readonly #connectTimeout: number;
   #login: Promise<unknown> | undefined;
   #closing: Promise<void> | undefined;
@@ -69,6 +71,7 @@ export class Member<Connection extends PooledConnection> {
 
   lend(): void {
     this.state = 'busy';
+    this.uses++;
     this.since = clock.monotonic();
     this.#sentAt = now();
   }

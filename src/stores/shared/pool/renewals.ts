@@ -1,5 +1,7 @@
 /** How long a store may wait for silent connections, while a lease needs an answer. Times are in milliseconds. */
 import { clock } from '../../../base/clock.js';
+import type { PooledConnection } from './connection.js';
+import type { Member } from './member.js';
 
 /**
  * A renewal is due after a third of the ttl, and gives up after another third. The next try must succeed in the last
@@ -7,6 +9,29 @@ import { clock } from '../../../base/clock.js';
  */
 export function patienceFor(ttl: number): number {
   return Math.max(ttl, 300) / 6;
+}
+
+/**
+ * When a pool opens another connection beside those that are silent. Infinity: not before something changes.
+ *
+ * @param refusedAt when the server last refused a connection. By the monotonic clock, as is the result.
+ */
+export function nextRescue(
+  members: readonly Member<PooledConnection>[],
+  patience: number,
+  refusedAt = -Infinity,
+): number {
+  const silent = members.filter(({ state }) => state === 'busy' || state === 'opening');
+  if (silent.length === 0) return refusedAt === -Infinity ? Infinity : refusedAt + patience;
+  const times = silent.map(({ since }) => since);
+  const [first, last] = [Math.min(...times), Math.max(...times, refusedAt)];
+  const rescuers = silent.filter(({ createdAt }) => createdAt >= first + patience / 2);
+  // Three further logins cover the rest of the ttl.
+  if (silent.some(({ state }) => state === 'opening'))
+    return last + patience * (rescuers.length < 3 ? 1 : 3);
+  // A stalled server answers pings but no requests. It gets only one more connection, for the last try of a renewal.
+  const isStalled = rescuers.some(({ uses }) => uses === 1);
+  return isStalled ? Infinity : Math.max(first + 2 * patience, last + patience);
 }
 
 /** The renewals that have begun since a pool last got an answer. */

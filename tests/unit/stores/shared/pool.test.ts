@@ -315,14 +315,37 @@ for (const ttl of [900, 3_000, 9_000]) {
   });
 }
 
-test('at a stalled server, renewals take the pool only two connections beyond its limit', async () => {
+test('at a stalled server, renewals get only one further connection', async () => {
   const { pool, open } = poolOf(2);
   for (let renewal = 0; renewal < 50; renewal++) {
-    pool.expectRenewal(900);
+    pool.expectRenewal(3_000);
     pool.use(never).catch(() => {});
     await clock.advance(100);
   }
-  assert.equal(open().length, 4);
+  assert.equal(open().length, 3);
+});
+
+test('a renewal gets past the logins of a burst that have all died', async () => {
+  const { pool, server, request } = poolOf(100, generousSizes(100));
+  await clock.passing(request());
+  server.login = never;
+  void request();
+  for (let count = 0; count < 20; count++) pool.use(never, 1_000).catch(() => {});
+  await clock.advance(1_100);
+  server.login = roundTrip;
+  const start = clock.monotonic();
+  pool.expectRenewal(3_000);
+  await clock.passing(request());
+  assert.equal(clock.monotonic() - start, 30);
+});
+
+test('a lease that was lost in a freeze keeps no connection', async () => {
+  const { pool, all, request } = poolOf();
+  await clock.passing(request());
+  pool.countLocks(1);
+  clock.suspend(60_000);
+  pool.countLocks(-1, 'lost');
+  assert.equal(await clock.passing(request()), all[1]);
 });
 
 test('a request outlasts a login that hangs', async () => {
