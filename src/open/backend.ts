@@ -100,6 +100,10 @@ export interface Probe {
   isOffline?(): boolean;
   /** Only for a cluster, where an answer for one lock says nothing about the other nodes. Pings all that are in use. */
   readonly pingNodes?: () => Promise<unknown>;
+  /** Only for a cluster: the addresses of the nodes that the client is connected to. */
+  nodesInUse?(): string[];
+  /** Only for a cluster: connects to those of these nodes that are still masters, and pings them. */
+  reachNodes?(addresses: readonly string[]): Promise<unknown>;
 }
 
 /** The ping for a store that has no cheaper one. No lock has this token, and it needs no further permissions. */

@@ -8,7 +8,7 @@
  * 3. The new client takes over only if it answers first.
  * 4. While the server fails, the old client and new ones together try about twice a second.
  * 5. After a long silence, a new client comes first, since the address may lead elsewhere by now. If that fails or is
- *    slow, the old one is pinged.
+ *    slow, the old one gets the requests, provided that it answers a ping.
  * 6. If a request waits too long for a client, a further one is created. For a renewal, that time depends on its ttl.
  */
 import { Alarm } from '../base/alarm.js';
@@ -29,7 +29,7 @@ import { watchForRenewal } from './tls.js';
 /** The pauses between new clients, in milliseconds. */
 const newPauses = () => growingPauses(50, 600);
 
-/** For how many milliseconds, at most, requests wait for a new client after a silence, before the old one is pinged. */
+/** For how many milliseconds, at most, requests wait for a new client after a silence. */
 const longestHeadStart = 2_500;
 
 interface Connected {
@@ -138,7 +138,8 @@ export class Connector {
 
   /** Rule 6. @param patience that of a renewal, which gives up after twice that time. */
   #obtainInTime(lock?: string, patience = Infinity): Promise<Connected> {
-    const interval = Math.min(this.#timeLimit, patience) / 2;
+    const limit = this.#current?.health?.isResting ? longestHeadStart : this.#timeLimit;
+    const interval = Math.min(limit, patience) / 2;
     const end = clock.monotonic() + Math.min(this.timeout, 2 * patience);
     // The more logins hang, the likelier it is that the server is stalled.
     const left = () =>
@@ -183,9 +184,11 @@ export class Connector {
    */
   async #search(old: Connected, health: Health, lock: string): Promise<Connected> {
     const end = clock.monotonic() + this.timeout;
+    let earlyPing: Promise<unknown> | undefined;
     if (health.isResting) {
-      health.outdate();
-      const headStart = Math.min(this.timeout / 2, longestHeadStart);
+      earlyPing = health.sendPing(lock);
+      const { ttl = Infinity } = this.#driver.template;
+      const headStart = Math.min(this.timeout / 2, ttl / 2, longestHeadStart);
       const next = await within(headStart, 'not connected', this.#connect(lock)).catch(() => {});
       if (next) return next;
     }
@@ -193,7 +196,8 @@ export class Connector {
     let refusal: unknown;
     const ask = async () => {
       isAsked = true;
-      refusal = await health.ping(lock).catch((error) => error);
+      refusal = await health.ping(lock, earlyPing).catch((error) => error);
+      earlyPing = undefined;
       isAsked = false;
     };
     for (;;) {
@@ -246,8 +250,12 @@ export class Connector {
     };
     this.#logins++;
     try {
-      const connecting = this.#open(client, failed, lock);
-      return this.#adopt(await within(this.#timeLimit, 'not connected', connecting, 'idle'));
+      const resting = old?.health?.isResting ? old : undefined;
+      const connecting = this.#open(client, failed, lock, resting);
+      return this.#adopt(
+        await within(this.#timeLimit, 'not connected', connecting, 'idle'),
+        resting,
+      );
     } catch (error) {
       const failure = unusable(error, reported);
       failed(reported ?? error);
@@ -262,6 +270,7 @@ export class Connector {
     client: OwnClient,
     failed: ClientContext['failed'],
     lock?: string,
+    resting?: Connected,
   ): Promise<Connected> {
     let health: Health | undefined;
     const areFilesRenewed = watchForRenewal(this.#driver.certificateFiles);
@@ -280,16 +289,21 @@ export class Connector {
     if (lock === undefined) return { client, connection, health };
     await health?.ping(lock).catch((error) => {
       // An error from the server is better than no answer, but no reason to give up a client that answers.
-      const old = this.#current?.health;
-      if (!health?.probe.isAnswer(error) || old?.isUsable || old?.isResting) throw error;
+      if (!health?.probe.isAnswer(error) || resting || this.#current?.health?.isUsable) throw error;
     });
+    // A node of a cluster may take no new connections, while the old one to it works.
+    await connection.probe?.reachNodes?.(resting?.connection.probe?.nodesInUse?.() ?? []);
     return { client, connection, health };
   }
 
-  /** Returns the client that stays. The other one is closed after its requests have ended. */
-  #adopt(next: Connected): Connected {
+  /**
+   * Returns the client that stays. The other one is closed after its requests have ended.
+   *
+   * @param resting the client that `next` replaces by rule 5, even if it has answered meanwhile.
+   */
+  #adopt(next: Connected, resting?: Connected): Connected {
     const old = this.#current;
-    if (old?.health?.isSound) {
+    if (old?.health?.isSound && old !== resting) {
       this.#discard(next.client);
       return old;
     }

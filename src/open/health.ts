@@ -61,14 +61,8 @@ export class Health {
 
   /** A further connection has failed. If the certificates have been renewed, only a new client can open one. */
   checkCertificates(): void {
-    if (!this.#areFilesRenewed()) return;
-    this.outdate();
-    this.doubt();
-  }
-
-  /** From now on, any new client that works takes over, even if this one has answered first. */
-  outdate(): void {
-    this.#isOutdated = true;
+    this.#isOutdated ||= this.#areFilesRenewed();
+    if (this.#isOutdated) this.doubt();
   }
 
   /** Lets the client have requests again, although its ping has failed. */
@@ -88,12 +82,21 @@ export class Health {
     return this.#whenUsable.promise;
   }
 
+  /** Sends a ping whose outcome counts only once it is passed to `ping`. */
+  sendPing(lock: string): Promise<unknown> {
+    const send = async () =>
+      Promise.all([this.probe.ping(lock), this.isSilent && this.probe.pingNodes?.()]);
+    const answer = send();
+    answer.catch(() => {});
+    return answer;
+  }
+
   /** Rejects with the error of the ping. A late answer counts, too. */
-  async ping(lock: string): Promise<void> {
+  async ping(lock: string, answer = this.sendPing(lock)): Promise<void> {
     const sentAt = now();
     this.#pingedAt = sentAt;
     try {
-      await Promise.all([this.probe.ping(lock), this.isSilent && this.probe.pingNodes?.()]);
+      await answer;
       this.#become('sound', sentAt);
     } catch (error) {
       if (this.probe.isAnswer(error)) this.tolerate();

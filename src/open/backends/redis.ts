@@ -134,19 +134,32 @@ function probeOf(store: LockStore, client: RedisClient, prefix = defaults.prefix
 
 /** A cluster connects to a master for its first lock there. Old versions of node-redis do not show their masters. */
 interface Cluster {
-  readonly masters?: readonly { readonly client?: RedisClient | Promise<RedisClient> }[];
+  readonly masters?: readonly Master[];
+  nodeClient?(master: Master): Master['client'];
+}
+
+interface Master {
+  readonly address: string;
+  readonly client?: RedisClient | Promise<RedisClient>;
 }
 
 /** No error counts as an answer: a node that is cut off from the others answers with errors. */
 function probeOfCluster(store: LockStore, cluster: RedisClient & Cluster): Probe {
-  const pingNodes = () => {
-    const nothing = { keys: [], arguments: [] };
-    const pings = cluster.masters?.map(async ({ client }) =>
-      (await client)?.eval('return 1', nothing),
-    );
-    return Promise.all(pings ?? []);
+  const masters = () => cluster.masters ?? [];
+  const pingNode = async (client: Master['client']) =>
+    (await client)?.eval('return 1', { keys: [], arguments: [] });
+  return {
+    ping: pingByExtension(store),
+    isAnswer: () => false,
+    pingNodes: () => Promise.all(masters().map(({ client }) => pingNode(client))),
+    nodesInUse: () => masters().flatMap(({ client, address }) => (client ? [address] : [])),
+    reachNodes(addresses) {
+      const missing = masters().filter(
+        ({ client, address }) => !client && addresses.includes(address),
+      );
+      return Promise.all(missing.map((master) => pingNode(cluster.nodeClient?.(master))));
+    },
   };
-  return { ping: pingByExtension(store), isAnswer: () => false, pingNodes };
 }
 
 /** Redis names the kind of an error by its first word. The second answer comes from a server that has no password. */

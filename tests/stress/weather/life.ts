@@ -194,7 +194,15 @@ class Life {
     const [seconds, made] = [(performance.now() - start) / 1_000, network.dials - dials];
     // If connections work for a while, the store may open as many as its load needs.
     const canGrow = isStalling(spell) || spell.weather === 'flapping' || needsNewConnection(spell);
-    if (!canGrow && made > before + limits.firstDials + limits.dialsPerSecond * seconds) {
+    // Each client of MongoDB that was created for a renewal tries once a second, until its time limit.
+    const ofRenewals =
+      this.#plan.store === 'mongodb'
+        ? (limits.forRenewals * Math.min(duration, this.#plan.timeout)) / 1_000
+        : 0;
+    if (
+      !canGrow &&
+      made > before + limits.firstDials + ofRenewals + limits.dialsPerSecond * seconds
+    ) {
       this.#violate('appetite', `${made} new connections in ${seconds.toFixed(1)} s`);
     }
     return rounds;

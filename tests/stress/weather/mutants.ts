@@ -112,7 +112,7 @@ export const weatherMutants: readonly WeatherMutant[] = [
   {
     name: 'a store never learns that its locks have ended',
     file: 'lease/local-locks.ts',
-    text: 'this.#counter?.countLocks(-1);',
+    text: 'this.#counter?.countLocks(-1, cause);',
     replacement: '',
     store: 'postgres',
     weather: 'down',
@@ -160,7 +160,7 @@ export const weatherMutants: readonly WeatherMutant[] = [
   {
     name: 'a login that hangs blocks the next client',
     file: 'open/connector.ts',
-    text: 'Math.min(this.#timeLimit, patience) / 2',
+    text: 'Math.min(limit, patience) / 2',
     replacement: 'this.#timeLimit',
     store: 'redis',
     weather: 'failover',

@@ -90,7 +90,7 @@ test('a client in use is not pinged, and after a silence a new one takes over', 
   assert.deepEqual(first.pings, []);
   clock.suspend(60_000);
   await send('later');
-  assert.deepEqual([first.pings, first.isClosed, clients[1]?.requests], [[], true, ['later']]);
+  assert.deepEqual([first.isClosed, clients[1]?.requests], [true, ['later']]);
 });
 
 test('an answer that has arrived during a freeze does not end the silence', async () => {
@@ -279,11 +279,24 @@ test('in a cluster, another lock on the node that is down waits for the new clie
   assert.deepEqual(clients[1]?.requests, ['neighbour']);
 });
 
-test('after a silence, a cluster is replaced if any of its nodes does not answer', async () => {
-  const { clients, send } = await connectedStore({ pingNodes: never });
+test('after a silence, a cluster stays if the new client cannot reach one of its nodes', async () => {
+  const { first, send } = await connectedStore({
+    pingNodes: async () => {},
+    nodesInUse: () => ['full'],
+    reachNodes: async (nodes) => nodes.includes('full') && refuse(),
+  });
   clock.suspend(60_000);
   await send('later');
-  assert.deepEqual(clients[1]?.requests, ['later']);
+  await clock.advance(10_000);
+  assert.deepEqual([first.requests, first.isClosed], [['first', 'later'], false]);
+});
+
+test('after a silence, a login that hangs does not leave the request to the old client', async () => {
+  const { clients, server, send } = await connectedStore();
+  server.accept = () => (clients.length === 2 ? never() : pause(100));
+  await clock.advance(60_000);
+  await send('later');
+  assert.deepEqual(clients[2]?.requests, ['later']);
 });
 
 test('a replaced client stays open for its requests in flight, for one timeout at most', async () => {
