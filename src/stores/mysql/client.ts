@@ -116,7 +116,7 @@ const replacementPause = 200;
  * connection whose server has vanished, and that of mariadb keeps connections to a server that has become read-only.
  */
 function accessToPool(pool: Pool, timeout: number): Access<Query> {
-  const stalls = new Stalls(timeout);
+  const stalls = new Stalls(timeout / 2);
   let replaceAt = -Infinity;
   /** If every statement fails, new connections would keep the server and the pool busy. */
   const shouldReplace = (error: unknown) => {

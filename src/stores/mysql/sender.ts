@@ -26,7 +26,7 @@ export class Sender {
   #waryUntil = -Infinity;
 
   constructor(query: Query, statements: Statements, table: string, timeout: number) {
-    this.lockedRows = new LockedRows(isRowLocked, timeout);
+    this.lockedRows = new LockedRows(isRowLocked, timeout, 1_000);
     this.#query = query;
     this.#statements = statements;
     this.#table = table;

@@ -32,7 +32,7 @@ type Statement = Parameters<PgSender['query']>[0];
 const allBusy = 'all connections of the pool are busy';
 
 /** For each connection that has been asked: whether it leads to PostgreSQL itself. */
-const direct = new WeakMap<LentClient, boolean>();
+const direct = new WeakMap<LentClient | PgPool, boolean>();
 
 /**
  * For how many milliseconds a connection waits for its cancel request, so that `pool.end()` does, too. If the server has
@@ -43,7 +43,7 @@ const cancelTime = 1_000;
 /** @param timeout that of the store, in milliseconds. */
 export function throughPgPool(pool: PgPool, timeout: number): Access<PostgresQuery> {
   const limit = deadAfter(timeout);
-  const stalls = new Stalls(timeout);
+  const stalls = new Stalls(timeout / 2);
   const waitsForServer = () => stalls.isStalled || pool._clients?.some((each) => each._connecting);
   return {
     query: preparing(async (statement) => {
@@ -71,14 +71,17 @@ export function throughPgPool(pool: PgPool, timeout: number): Access<PostgresQue
  * Whether the application or a subclass has replaced `query`, which must then get the statements. The pool of Neon
  * sends them by HTTP. The original is in the same class as `waitingCount`.
  */
-function hasOwnQuery(pool: object): boolean {
-  let owner = pool;
+function hasOwnQuery(pool: PgPool): boolean {
+  // A Proxy that creates the pool on first use binds all methods to it, so `valueOf` returns the pool itself.
+  let owner: object = pool.query.name === 'bound query' ? pool.valueOf() : pool;
   while (owner && !Object.hasOwn(owner, 'query')) owner = Object.getPrototypeOf(owner);
   return !owner || !Object.hasOwn(owner, 'waitingCount');
 }
 
 /** Keeps the connection from the application until the statement has ended, or has been cancelled. */
 async function sendAlone(pool: PgPool, client: LentClient, statement: Statement, limit: number) {
+  // A pool that uses each connection only once is asked as a whole.
+  const asked = pool.options?.maxUses === 1 ? pool : client;
   let isLost = false;
   const onError = () => {
     isLost = true;
@@ -89,8 +92,8 @@ async function sendAlone(pool: PgPool, client: LentClient, statement: Statement,
     client.removeListener('error', onError);
   };
   try {
-    if (client.processID && !direct.has(client))
-      direct.set(client, await within(limit, 'no answer', isDirect(client), 'idle'));
+    if (client.processID && !direct.has(asked))
+      direct.set(asked, await within(limit, 'no answer', isDirect(client), 'idle'));
     // Overrides the application's `query_timeout`, from pg 8.13 on. Older versions have no limit for one statement.
     const sent = client.query({ ...statement, query_timeout: Math.min(2 * limit, longestTimer) });
     const result = await within(limit, 'no answer', sent, 'idle');
@@ -98,7 +101,7 @@ async function sendAlone(pool: PgPool, client: LentClient, statement: Statement,
     return result;
   } catch (error) {
     if (isAnswer(error) || isLost) giveBack(isLost || !isAboutTable(error));
-    else if (!direct.get(client)) giveBack(true);
+    else if (!direct.get(asked)) giveBack(true);
     else
       void Promise.race([cancel(pool, client, limit), idlePause(cancelTime)]).then(() =>
         giveBack(true),

@@ -64,7 +64,7 @@ export class Table {
     this.#query = query;
     this.#name = quotedTable('PostgresStore', name);
     this.#timeout = timeout;
-    this.lockedRows = new LockedRows(isRowLocked, timeout);
+    this.lockedRows = new LockedRows(isRowLocked, timeout, rowWaitBeside(0));
   }
 
   /** Repeats a statement that the server has rolled back, until the time limit. */

@@ -19,11 +19,13 @@ export class LockedRows {
   /**
    * @param isRowLocked whether the server has given up waiting, and has rolled the statement back.
    * @param timeout for how many milliseconds a statement is repeated.
+   * @param rowWait for how many milliseconds the server usually waits for a row.
    */
-  constructor(isRowLocked: (error: unknown) => boolean, timeout: number) {
+  constructor(isRowLocked: (error: unknown) => boolean, timeout: number, rowWait: number) {
     this.#isRowLocked = isRowLocked;
     this.#timeout = timeout;
-    this.#stalls = new Stalls(timeout);
+    // A statement may first wait for a connection, behind others that wait for the row.
+    this.#stalls = new Stalls(Math.max(timeout / 2, 4 * rowWait));
   }
 
   /** How many statements wait for a row. Together they use one connection at most, so they leave room for attempts. */

@@ -2,15 +2,14 @@
 import { clock } from '../../../base/clock.js';
 
 export class Stalls {
-  /** After how many milliseconds a statement is overdue. */
   readonly #patience: number;
   /** When each statement in flight was sent, by the monotonic clock. The oldest is first. */
   readonly #inFlight: number[] = [];
   #hasLastFailedLate = false;
 
-  /** @param timeout that of the store, in milliseconds. */
-  constructor(timeout: number) {
-    this.#patience = timeout / 2;
+  /** @param patience after how many milliseconds a statement is overdue. */
+  constructor(patience: number) {
+    this.#patience = patience;
   }
 
   get isStalled(): boolean {

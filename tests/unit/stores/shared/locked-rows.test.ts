@@ -10,7 +10,7 @@ import { cut } from '../../../support/scripted-store.js';
 
 const clock = useFakeClock();
 const locked = new Error('the row is locked');
-const newRows = () => new LockedRows((error) => error === locked, 5_000);
+const newRows = () => new LockedRows((error) => error === locked, 5_000, 250);
 
 test('a statement is repeated until the row is free, and counts as waiting meanwhile', async () => {
   const rows = newRows();
