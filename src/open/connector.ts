@@ -131,6 +131,11 @@ export class Connector {
     return Promise.all([...this.#clients].map((client) => client.close()));
   }
 
+  get #headStart(): number {
+    const { ttl = Infinity } = this.#driver.template;
+    return Math.min(this.timeout / 2, ttl / 2, longestHeadStart);
+  }
+
   #usable(): Connected | undefined {
     this.#assertOpen();
     return this.#current?.health?.isUsable === false ? undefined : this.#current;
@@ -138,7 +143,7 @@ export class Connector {
 
   /** Rule 6. @param patience that of a renewal, which gives up after twice that time. */
   #obtainInTime(lock?: string, patience = Infinity): Promise<Connected> {
-    const limit = this.#current?.health?.isResting ? longestHeadStart : this.#timeLimit;
+    const limit = this.#current?.health?.isResting ? this.#headStart : this.#timeLimit;
     const interval = Math.min(limit, patience) / 2;
     const end = clock.monotonic() + Math.min(this.timeout, 2 * patience);
     // The more logins hang, the likelier it is that the server is stalled.
@@ -187,9 +192,9 @@ export class Connector {
     let earlyPing: Promise<unknown> | undefined;
     if (health.isResting) {
       earlyPing = health.sendPing(lock);
-      const { ttl = Infinity } = this.#driver.template;
-      const headStart = Math.min(this.timeout / 2, ttl / 2, longestHeadStart);
-      const next = await within(headStart, 'not connected', this.#connect(lock)).catch(() => {});
+      const next = await within(this.#headStart, 'not connected', this.#connect(lock)).catch(
+        () => {},
+      );
       if (next) return next;
     }
     let isAsked = false;
@@ -273,6 +278,10 @@ export class Connector {
     resting?: Connected,
   ): Promise<Connected> {
     let health: Health | undefined;
+    const former = resting?.connection.probe;
+    const isIntact =
+      former?.pingNodes &&
+      within(graceOf(this.timeout), 'no answer', former.pingNodes(), 'idle').catch(() => false);
     const areFilesRenewed = watchForRenewal(this.#driver.certificateFiles);
     const connection = await this.#driver.connect({
       timeLimit: this.#timeLimit,
@@ -291,8 +300,8 @@ export class Connector {
       // An error from the server is better than no answer, but no reason to give up a client that answers.
       if (!health?.probe.isAnswer(error) || resting || this.#current?.health?.isUsable) throw error;
     });
-    // A node of a cluster may take no new connections, while the old one to it works.
-    await connection.probe?.reachNodes?.(resting?.connection.probe?.nodesInUse?.() ?? []);
+    // A node of a cluster may take no new connections, while the old one to it works. Then the old client stays.
+    if (await isIntact) await connection.probe?.reachNodes?.(former?.nodesInUse?.() ?? []);
     return { client, connection, health };
   }
 

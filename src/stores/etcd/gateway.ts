@@ -140,8 +140,10 @@ export class Gateway {
       try {
         const answer = await endpoint.ask(path, text, headers, limit);
         this.#answered.set(endpoint, clock.monotonic());
-        while (endpoint === this.#leftEarly && endpoint !== this.#endpoint)
+        while (endpoint === this.#leftEarly && endpoint !== this.#endpoint) {
+          this.#endpoint.pool.turnAway(new Error('another endpoint has answered first'));
           this.#switchFrom(this.#endpoint);
+        }
         this.#leftEarly = undefined;
         return answer;
       } catch (error) {

@@ -291,6 +291,13 @@ test('after a silence, a cluster stays if the new client cannot reach one of its
   assert.deepEqual([first.requests, first.isClosed], [['first', 'later'], false]);
 });
 
+test('after a silence, a cluster is replaced if neither client can reach one of its nodes', async () => {
+  const { clients, send } = await connectedStore({ pingNodes: never, reachNodes: never });
+  clock.suspend(60_000);
+  await send('later');
+  assert.deepEqual(clients[1]?.requests, ['later']);
+});
+
 test('after a silence, a login that hangs does not leave the request to the old client', async () => {
   const { clients, server, send } = await connectedStore();
   server.accept = () => (clients.length === 2 ? never() : pause(100));

@@ -107,6 +107,11 @@ export class Pool<Connection extends PooledConnection> {
     return this.use(async () => {}, this.#settings.connectTimeout);
   }
 
+  /** Fails the requests that wait for a connection. */
+  turnAway(error: Error): void {
+    this.#waiters.rejectAll(error);
+  }
+
   /** See `LockCounter`. */
   countLocks(change: 1 | -1, cause?: 'lost'): void {
     this.#shrink();
