@@ -6,6 +6,8 @@
 export interface LockCounter {
   /** @param cause `lost` if no release follows. */
   countLocks(change: 1 | -1, cause?: 'lost'): void;
+  /** A job will ask for this lock in a few seconds. An idle store logs in now, since a late grant would delay the job. */
+  expectLock?(name: string): void;
 }
 
 /** The counter is a plain property, so that it also works through a Proxy, and from another copy of this package. */
@@ -15,11 +17,14 @@ export function counterOf(store: object): LockCounter | undefined {
   return dlockCounter?.countLocks ? dlockCounter : undefined;
 }
 
-/** Passes each change on to all these counters. */
+/** Passes each call on to all these counters. */
 export function combined(counters: readonly (LockCounter | undefined)[]): LockCounter {
   return {
     countLocks(change, cause) {
       for (const counter of counters) counter?.countLocks(change, cause);
+    },
+    expectLock(name) {
+      for (const counter of counters) counter?.expectLock?.(name);
     },
   };
 }

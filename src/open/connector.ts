@@ -107,6 +107,12 @@ export class Connector {
     return connection;
   }
 
+  /** See `LockCounter`. The job's own request reports a failure. */
+  expectLock(lock: string): void {
+    if (this.#current?.health?.isResting && !this.#isClosing)
+      this.#obtainInTime(lock).catch(() => {});
+  }
+
   /** The connection of a watch could not be opened. */
   watchFailed(): void {
     this.#current?.health?.checkCertificates();

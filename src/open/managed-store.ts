@@ -29,7 +29,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
   readonly release: LockStore['release'];
   readonly record: LockStore['record'];
   readonly watch: LockStore['watch'];
-  readonly dlockCounter: LockCounter | undefined;
+  readonly dlockCounter: LockCounter;
   readonly #driver: Driver;
   readonly #secrets: readonly string[] | undefined;
   readonly #connector: Connector;
@@ -50,7 +50,10 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     this.limits = template.limits;
     this.sharesRefusals = template.sharesRefusals;
     this.ownerLabel = template.ownerLabel;
-    this.dlockCounter = driver.counter;
+    this.dlockCounter = driver.counter ?? {
+      countLocks() {},
+      expectLock: (name) => this.#connector.expectLock(name),
+    };
     this.acquire = this.#forward('acquire');
     this.acquireShared = this.#forward('acquireShared');
     this.extend = this.#forward('extend');

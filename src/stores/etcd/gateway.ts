@@ -59,8 +59,9 @@ export class Gateway {
     return this.#endpoints.length;
   }
 
-  get obstacle(): string | undefined {
-    return this.#endpoint.pool.obstacle;
+  /** That of the endpoint in use. */
+  get pool(): Transport['pool'] {
+    return this.#endpoint.pool;
   }
 
   get pools(): Transport['pool'][] {

@@ -68,7 +68,7 @@ export class EtcdStore implements LockStore {
     this.#prefix = prefix;
     const gateway = new Gateway(urls, { timeout, tls, credentials });
     this.#gateway = gateway;
-    this.dlockCounter = combined(gateway.pools);
+    this.dlockCounter = { ...combined(gateway.pools), expectLock: () => gateway.pool.expectLock() };
     this.#leases = new EtcdLeases(gateway);
     const access = { gateway, leases: this.#leases, reservations: this.#reservations };
     this.#locks = new Locks(access);
@@ -78,7 +78,7 @@ export class EtcdStore implements LockStore {
 
   /** Why requests get no answer, if the store cannot connect, or its connections are busy. */
   get obstacle(): string | undefined {
-    return this.#gateway.obstacle;
+    return this.#gateway.pool.obstacle;
   }
 
   async acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {

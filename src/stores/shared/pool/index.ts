@@ -119,6 +119,11 @@ export class Pool<Connection extends PooledConnection> {
     if (cause !== 'lost') this.#countedAt = now();
   }
 
+  /** See `LockCounter`. The job's own request reports a failure. */
+  expectLock(): void {
+    if (this.#isResting) this.connect().catch(() => {});
+  }
+
   /** Announces the renewal of a lease with this ttl, in milliseconds. */
   expectRenewal(ttl: number): void {
     this.#renewals.add(ttl);
