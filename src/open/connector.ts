@@ -287,7 +287,10 @@ export class Connector {
     const former = resting?.connection.probe;
     const isIntact =
       former?.pingNodes &&
-      within(graceOf(this.timeout), 'no answer', former.pingNodes(), 'idle').catch(() => false);
+      within(graceOf(this.timeout), 'no answer', former.pingNodes(), 'idle').then(
+        () => true,
+        () => false,
+      );
     const areFilesRenewed = watchForRenewal(this.#driver.certificateFiles);
     const connection = await this.#driver.connect({
       timeLimit: this.#timeLimit,
