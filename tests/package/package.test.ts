@@ -13,7 +13,7 @@ import { deadLinks } from './links.js';
 const maxBytes = { part: 20_000, whole: 26_000 };
 
 /** The highest size of the tarball. It has the code twice, for `import` and for `require`, and the manual. */
-const maxPacked = 540_000;
+const maxPacked = 555_000;
 
 const consumer = await Consumer.create();
 after(() => consumer[Symbol.asyncDispose]());

@@ -23,12 +23,12 @@ const kinds = {
     url: postgres.url,
     create: (connectionString: string) =>
       new Pool({ connectionString, max: 3 }).on('error', () => {}),
-    Store: PostgresStore,
+    storeOver: (pool: object) => new PostgresStore(pool as never, { timeout }),
   },
   mysql2: {
     url: `${mysql.url}/mysql`,
     create: (uri: string) => createPool({ uri, connectionLimit: 3 }),
-    Store: MysqlStore,
+    storeOver: (pool: object) => new MysqlStore(pool as never, { timeout }),
   },
 };
 
@@ -36,10 +36,10 @@ const crowd = (store: LockStore) =>
   Promise.allSettled([...'abcdef'].map((name) => store.extend(name, 'nobody', 60_000)));
 
 describe('SQL pools', { concurrency: true }, () => {
-  for (const [name, { url, create, Store }] of Object.entries(kinds)) {
+  for (const [name, { url, create, storeOver }] of Object.entries(kinds)) {
     test(`${name}: a pool behind a Proxy is a pool`, async () => {
       const pool = create(url);
-      assert.equal(new Store(behindProxy(pool) as never).maxAttemptsInFlight, 2);
+      assert.equal(storeOver(behindProxy(pool)).maxAttemptsInFlight, 2);
       await pool.end();
     });
 
@@ -50,7 +50,7 @@ describe('SQL pools', { concurrency: true }, () => {
       const pools = [create(routed.href), create(routed.href)];
       t.after(() => Promise.allSettled(pools.map((pool) => pool.end())).then(route.close));
       await using opened = await openStore(routed, { timeout });
-      const stores = [opened, ...pools.map((pool) => new Store(pool as never, { timeout }))];
+      const stores = [opened, ...pools.map(storeOver)];
       // The last pool has yet to log in.
       for (const store of stores.slice(0, 2))
         await eventually('it works', async () =>
