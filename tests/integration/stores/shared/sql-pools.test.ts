@@ -50,7 +50,7 @@ describe('SQL pools', { concurrency: true }, () => {
       const pools = [create(routed.href), create(routed.href)];
       t.after(() => Promise.allSettled(pools.map((pool) => pool.end())).then(route.close));
       await using opened = await openStore(routed, { timeout });
-      const stores = [opened, ...pools.map(storeOver)];
+      const stores = [opened, ...pools.map<LockStore>(storeOver)];
       // The last pool has yet to log in.
       for (const store of stores.slice(0, 2))
         await eventually('it works', async () =>
