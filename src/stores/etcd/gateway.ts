@@ -35,6 +35,9 @@ const shortestLease = 2_000;
 /** The interval of the TCP probes by which a stream notices a dead connection, in milliseconds. */
 const probeInterval = 5_000;
 
+/** Ends the wait for a connection to an endpoint that the gateway has left. That does not count as a try. */
+class TurnedAway extends Error {}
+
 export class Gateway {
   readonly #endpoints: readonly Transport[];
   readonly #timeout: number;
@@ -142,7 +145,7 @@ export class Gateway {
         const answer = await endpoint.ask(path, text, headers, limit);
         this.#answered.set(endpoint, clock.monotonic());
         while (endpoint === this.#leftEarly && endpoint !== this.#endpoint) {
-          this.#endpoint.pool.turnAway(new Error('another endpoint has answered first'));
+          this.#endpoint.pool.turnAway(new TurnedAway('another endpoint has answered first'));
           this.#switchFrom(this.#endpoint);
         }
         this.#leftEarly = undefined;
@@ -154,6 +157,7 @@ export class Gateway {
         // The endpoint has answered other requests meanwhile: only this one is slow, and would be elsewhere, too.
         const isSlow = isSilent && error.wasSent && (this.#answered.get(endpoint) ?? 0) > start;
         if (!isSlow) this.#switchFrom(endpoint);
+        if (isSilent && error.cause instanceof TurnedAway) tries--;
         const mayRepeat = repetition === 'repeatable' || (isSilent && !error.wasSent);
         if (!mayRepeat || tries >= this.size || clock.monotonic() >= end) throw error;
       }
