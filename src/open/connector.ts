@@ -109,8 +109,12 @@ export class Connector {
 
   /** See `LockCounter`. The job's own request reports a failure. */
   expectLock(lock: string): void {
-    if (this.#current?.health?.isResting && !this.#isClosing)
-      this.#obtainInTime(lock).catch(() => {});
+    if (this.#isClosing) return;
+    const health = this.#current?.health;
+    // The connection may die before the job is due.
+    const doubt = (next: Connected) => next.health?.doubt();
+    if (health?.isResting) this.#obtainInTime(lock).then(doubt, () => {});
+    else health?.postponeRest();
   }
 
   /** The connection of a watch could not be opened. */

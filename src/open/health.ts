@@ -22,6 +22,7 @@ export class Health {
   /** When the last answered request was sent. By the clock of leases, which goes on while the process is frozen. */
   #heardAt = now();
   #pingedAt = -Infinity;
+  #awakeUntil = -Infinity;
   #answers = 0;
   #inFlight = 0;
   #whenUsable: { readonly promise: Promise<void>; resolve(): void } | undefined;
@@ -39,7 +40,7 @@ export class Health {
 
   /** Whether it is silent because the store has been idle. During an outage, it would have been pinged. */
   get isResting(): boolean {
-    return this.isSilent && now() > this.#pingedAt + longestSilence;
+    return this.isSilent && now() > Math.max(this.#pingedAt + longestSilence, this.#awakeUntil);
   }
 
   get isUsable(): boolean {
@@ -57,6 +58,11 @@ export class Health {
   doubt(lock?: string): void {
     this.#state = 'doubtful';
     this.#suspect = lock ?? this.#suspect;
+  }
+
+  /** A job is due within six seconds, and must not wait for a new client. */
+  postponeRest(): void {
+    this.#awakeUntil = now() + 6_000;
   }
 
   /** A further connection has failed. If the certificates have been renewed, only a new client can open one. */

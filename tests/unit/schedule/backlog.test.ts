@@ -3,12 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/clock.js';
 import type { LockStore } from '../../../src/index.js';
-import { permanent, pingByExtension } from '../../../src/open/backend.js';
-import { ManagedStore } from '../../../src/open/managed-store.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { Pool } from '../../../src/stores/shared/pool/index.js';
-import { sqlSizes } from '../../../src/stores/shared/pool/settings.js';
 import { clock, connect, elapsed, errors, hour, minute, shared, until } from './fleet.js';
 
 const count = 150;
@@ -72,35 +68,6 @@ test('a store that has restarted empty some seconds before the due time costs no
   await until(ttl - 1);
   assert.equal(starts.length, count);
 });
-
-const slowLogin = () => pause(1_200);
-
-for (const [kind, driverOver] of Object.entries({
-  client: (store: LockStore) => ({
-    template: store,
-    connect: () =>
-      slowLogin().then(() => ({
-        store,
-        probe: { ping: pingByExtension(store), isAnswer: () => true },
-      })),
-  }),
-  pool(near: LockStore) {
-    const settings = { ...sqlSizes(2), timeout: 5_000, connectTimeout: 5_000 };
-    const pool = new Pool(() => ({ ping: slowLogin }), settings);
-    const store: LockStore = { ...near, acquire: (...all) => pool.use(() => near.acquire(...all)) };
-    return permanent({ store, pool });
-  },
-})) {
-  test(`an idle ${kind} logs in before the due time, so a slow login costs no pause`, async () => {
-    clock.step(-10 * minute);
-    const starts: number[] = [];
-    schedule(new ManagedStore(driverOver(connect())), 'job', '@hourly', () =>
-      starts.push(elapsed()),
-    );
-    await until(1_000);
-    assert.equal(starts.length, 1);
-  });
-}
 
 test('a store that hangs is reported within a minute, long before each job has had its turn', async () => {
   tenants(() => (elapsed() < 0 ? 10 : hour), 500);

@@ -37,6 +37,9 @@ const sharedFor = 20;
 /** By how many connections renewals may take the pool beyond its limit, while the others are silent. */
 const reserve = 2;
 
+/** After how many milliseconds, at most, a login gets a second one. So a job does not wait for that of `expectLock`. */
+const slowestLogin = 2_500;
+
 export class Pool<Connection extends PooledConnection> {
   readonly #create: () => Connection;
   readonly #settings: PoolSettings;
@@ -49,7 +52,7 @@ export class Pool<Connection extends PooledConnection> {
   readonly #renewals = new Renewals();
   readonly #growth = outsideCallers(() => new Alarm(() => this.#serve()));
   #shrinking: Alarm | undefined;
-  /** How many locks the process holds or waits for, and when that last changed, by the clock of leases. */
+  /** How many locks the process holds or waits for, and when one last came, went or was expected, by the clock of leases. */
   #locks = 0;
   #countedAt = -Infinity;
   /** Whether the pool has closed its last connection because that was idle, and no login has ended since. */
@@ -121,7 +124,11 @@ export class Pool<Connection extends PooledConnection> {
 
   /** See `LockCounter`. The job's own request reports a failure. */
   expectLock(): void {
-    if (this.#isResting) this.connect().catch(() => {});
+    this.#shrink();
+    this.#countedAt = now();
+    if (!this.#isResting || this.#isClosed || this.#count('opening') > 0) return;
+    // The connection may die before the job is due.
+    void outsideCallers(() => this.#open()).then(() => this.#idle[0]?.doubt());
   }
 
   /** Announces the renewal of a lease with this ttl, in milliseconds. */
@@ -261,7 +268,8 @@ export class Pool<Connection extends PooledConnection> {
     const { usual, most, connectTimeout } = this.#settings;
     const [working, opening] = [this.size, this.#count('opening')];
     const forRenewal = working < most + reserve ? this.#renewals.patience : Infinity;
-    const forLogin = opening === 1 && working + 1 < usual ? connectTimeout / 2 : Infinity;
+    const overdue = Math.min(connectTimeout / 2, slowestLogin);
+    const forLogin = opening === 1 && working + 1 < usual ? overdue : Infinity;
     const patience = Math.min(forRenewal, forLogin);
     if (patience === Infinity) return Infinity;
     return nextRescue([...this.#members], patience, this.#refusals.last?.at);

@@ -1,0 +1,72 @@
+/** A job starts on time although its store has been idle. A grant that comes late would cost it a whole ttl. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { pause } from '../../../src/base/clock.js';
+import type { LockStore } from '../../../src/index.js';
+import { permanent } from '../../../src/open/backend.js';
+import { ManagedStore } from '../../../src/open/managed-store.js';
+import { schedule } from '../../../src/schedule/index.js';
+import { Pool } from '../../../src/stores/shared/pool/index.js';
+import { sqlSizes } from '../../../src/stores/shared/pool/settings.js';
+import { clock, connect, elapsed, minute, until } from './fleet.js';
+
+type Dial = () => { open(): Promise<void>; ping(): Promise<void> };
+
+const never = () => new Promise<void>(() => {});
+const prompt = () => pause(10);
+const slow: Dial = () => ({ open: () => pause(1_200), ping: prompt });
+
+function after(trip: () => Promise<void>): LockStore {
+  const near = connect();
+  return { ...near, acquire: (...all) => trip().then(() => near.acquire(...all)) };
+}
+
+function withClient(dial: Dial) {
+  return new ManagedStore({
+    template: connect(),
+    async connect() {
+      const { open, ping } = dial();
+      await open();
+      return { store: after(ping), probe: { ping, isAnswer: () => true } };
+    },
+  });
+}
+
+function withPool(dial: Dial) {
+  const pool = new Pool(dial, { ...sqlSizes(2), timeout: 5_000, connectTimeout: 10_000 });
+  return new ManagedStore(permanent({ store: after(() => pool.use(({ ping }) => ping())), pool }));
+}
+
+/** @param usedAt when the store gets its last request, in milliseconds from the due time. */
+async function assertPunctual(store: LockStore, usedAt = -minute) {
+  let starts = 0;
+  clock.step(-10 * minute);
+  schedule(store, 'job', '@hourly', () => starts++);
+  await until(usedAt);
+  void store.acquire('other', 'token', 1_000);
+  await until(1_000);
+  assert.equal(starts, 1);
+}
+
+for (const [kind, storeOver, idleTime] of [
+  ['client', withClient, 30_000],
+  ['pool', withPool, 10_000],
+] as const) {
+  test(`${kind}: a slow login does not delay the job`, () => assertPunctual(storeOver(slow)));
+
+  test(`${kind}: an idle time that ends just before the due time does not delay the job`, () =>
+    assertPunctual(storeOver(slow), -idleTime - 2_500));
+
+  test(`${kind}: a connection that dies just before the due time does not delay the job`, () => {
+    const dial: Dial = () => {
+      const diesAt = elapsed() < -1_000 ? -1_000 : Infinity;
+      return { open: prompt, ping: () => (elapsed() < diesAt ? prompt() : never()) };
+    };
+    return assertPunctual(storeOver(dial));
+  });
+
+  test(`${kind}: logins that hang until just before the due time do not delay the job`, () => {
+    const open = () => (elapsed() > -10_000 && elapsed() < -300 ? never() : prompt());
+    return assertPunctual(storeOver(() => ({ open, ping: prompt })));
+  });
+}
