@@ -74,6 +74,8 @@ export const weatherMutants: readonly WeatherMutant[] = [
     replacement: 'undefined',
     store: 'postgres',
     weather: 'no standby',
+    // It leaves two backends every six seconds, and six further connections are allowed.
+    duration: 35_000,
     breaks: 'appetite',
     seen: /have grown/,
   },
