@@ -153,19 +153,20 @@ export class Connector {
 
   /** Rule 6. @param patience that of a renewal, which gives up after twice that time. */
   #obtainInTime(lock?: string, patience = Infinity): Promise<Connected> {
-    const limit = this.#current?.health?.isResting ? this.#headStart : this.#timeLimit;
-    const interval = Math.min(limit, patience) / 2;
+    const wasResting = this.#current?.health?.isResting;
+    const limit = () => (wasResting && this.#logins < 3 ? this.#headStart : this.#timeLimit);
+    const interval = () => Math.min(limit(), patience) / 2;
     const end = clock.monotonic() + Math.min(this.timeout, 2 * patience);
     // The more logins hang, the likelier it is that the server is stalled.
     const left = () =>
-      this.#lastClientAt + interval * Math.max(1, this.#logins) - clock.monotonic();
+      this.#lastClientAt + interval() * Math.max(1, this.#logins) - clock.monotonic();
     const alarm = new Alarm(() => {
       if (this.#isClosing || clock.monotonic() >= end) return;
       // Requests get the error of the first client.
       if (left() <= 0) outsideCallers(() => this.#createClient(lock)).catch(() => {});
       alarm.setIn(left());
     });
-    alarm.setIn(this.#connecting ? left() : interval);
+    alarm.setIn(this.#connecting ? left() : interval());
     const obtaining = lock === undefined ? this.#connect() : this.#obtain(lock);
     return obtaining.finally(() => alarm.cancel());
   }

@@ -45,7 +45,7 @@ class Client implements LockStore {
   }
 }
 
-async function connectedStore(more: Partial<Probe> = {}) {
+async function connectedStore(more: Partial<Probe> = {}, settings = {}) {
   const clients: Client[] = [];
   /** What new clients meet. */
   const server = {
@@ -53,7 +53,7 @@ async function connectedStore(more: Partial<Probe> = {}) {
     answerPing: async (_: string): Promise<unknown> => true,
   };
   const store = new ManagedStore({
-    template: new Client(),
+    template: Object.assign(new Client(), settings),
     async connect(context) {
       const client = new Client(server.answerPing, context);
       clients.push(client);
@@ -304,6 +304,17 @@ test('after a silence, a login that hangs does not leave the request to the old 
   await clock.advance(60_000);
   await send('later');
   assert.deepEqual(clients[2]?.requests, ['later']);
+});
+
+test('after a silence, a stalled server gets only three logins, even with a short ttl', async () => {
+  const { clients, first, server, send } = await connectedStore(
+    {},
+    { ttl: 3_000, timeout: 20_000 },
+  );
+  server.accept = first.answerPing = never;
+  await clock.advance(60_000);
+  await assert.rejects(send('later'));
+  assert.equal(clients.length, 1 + 3);
 });
 
 test('a replaced client stays open for its requests in flight, for one timeout at most', async () => {
