@@ -32,10 +32,10 @@ for (const [name, start, path] of [
       timeout: '1m',
     });
     for (let tries = 0; tries < 3; tries++)
-      await assert.rejects(stranger.extend('job', 'nobody', 1), /stranger/);
+      await assert.rejects(stranger.extend('job', 'nobody', 60_000), /stranger/);
     assert.equal(connections, 3);
     await using store = await openStore(url, { timeout: '1m' });
-    assert.equal(await store.extend('job', 'nobody', 1), false);
+    assert.equal(await store.extend('job', 'nobody', 60_000), false);
     assert.equal(connections, 4);
   });
 }
@@ -66,7 +66,7 @@ test('MySQL: allowPublicKeyRetrieval reaches the client, without a warning', asy
   for (const isAllowed of [true, false]) {
     const url = `${server.url}/mysql?allowPublicKeyRetrieval=${isAllowed}`;
     await using store = await openStore(url, { timeout: '1m' });
-    await store.extend('job', 'nobody', 1);
+    await store.extend('job', 'nobody', 60_000);
     assert.equal(Object(query.mock.calls.at(-1)?.this).config.allowPublicKeyRetrieval, isAllowed);
   }
   assert.equal(warn.mock.callCount(), 0);
