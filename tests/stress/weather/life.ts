@@ -180,11 +180,11 @@ class Life {
     const { isGenerous }: ServerKind = serverKinds[this.#plan.store];
     const growth =
       isGenerous && spell.weather !== 'stalled' ? limits.generousGrowth : limits.growth;
+    // On MongoDB, renewals get further clients as well as further connections of the old one.
+    const forRenewals = limits.forRenewals * (this.#plan.store === 'mongodb' ? 2 : 1);
     // The weather of a server takes a moment to begin, in which the pool may still grow.
     const allowed =
-      Math.max(2, before, counts[0] ?? 0) +
-      growth +
-      (spell.isAfterSilence ? 0 : limits.forRenewals);
+      Math.max(2, before, counts[0] ?? 0) + growth + (spell.isAfterSilence ? 0 : forRenewals);
     if (isStalling(spell) && Math.max(...counts) > allowed) {
       this.#violate(
         'appetite',
