@@ -4,7 +4,7 @@ import { type AuditTerms, audit } from './audit.js';
 import { DueRun } from './due-run.js';
 import type { Plan } from './plan.js';
 import { hasSucceeded, shortestRetain } from './records.js';
-import { handOn, isHandedOn, takeBack } from './reload.js';
+import { handOn, handOnFailure, isHandedOn, takeBack } from './reload.js';
 import { tolerance } from './witness.js';
 
 export class Agenda {
@@ -73,7 +73,7 @@ export class Agenda {
     if (!isCaughtUp && latest.records.areKept) this.audit(latest, { isExpected });
   }
 
-  /** When the job stops: leaves a run that is due at this very moment to the job that replaces this one. */
+  /** When the job stops: leaves a run that is due at this very moment, or the pause before a retry, to its successor. */
   handOn(): void {
     const run = this.latest();
     // With `catchUp: 0`, a run that is interrupted is not resumed.
@@ -81,6 +81,7 @@ export class Agenda {
     if (isOver) takeBack(this.#plan, run.slot.time);
     else if (run?.part === 'due') handOn(this.#plan, run.slot.time);
     handOn(this.#plan, this.next);
+    if (!isOver && run?.retry.failure) handOnFailure(this.#plan, run.slot.time, run.retry.failure);
   }
 
   #advance(time: number): void {

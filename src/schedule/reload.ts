@@ -1,6 +1,7 @@
 /**
  * Applications reload their schedules at round times: they stop a job, and schedule it again. A run that becomes due
- * at that moment belongs to neither job. So the old job hands it on to the new one.
+ * at that moment belongs to neither job. So the old job hands it on to the new one. It also hands on the time of
+ * the last failure, since the store does not tell which server has failed.
  */
 import { clock, idlePause } from '../base/clock.js';
 import type { LockStore } from '../store.js';
@@ -24,4 +25,26 @@ export function takeBack({ store, name }: Plan, time: number): void {
 
 export function isHandedOn({ store, name }: Plan, time: number): boolean {
   return handedOn.get(store)?.has(`${time} ${name}`) ?? false;
+}
+
+/** A failed attempt, and from when the pause after it counts on this server, by the monotonic clock. */
+export interface KnownFailure {
+  readonly attempt: number;
+  readonly at: number;
+}
+
+/** By store, and by the same keys. */
+const failures = new WeakMap<LockStore, Map<string, KnownFailure>>();
+
+/** A job that is scheduled within a ttl goes on with the pause before the retry. */
+export function handOnFailure({ store, name, terms }: Plan, time: number, failure: KnownFailure): void {
+  const known = failures.get(store) ?? new Map();
+  // A copy, since a second reload may hand the same failure on before this entry expires.
+  const [key, entry] = [`${time} ${name}`, { ...failure }];
+  failures.set(store, known.set(key, entry));
+  void idlePause(terms.ttl).then(() => known.get(key) === entry && known.delete(key));
+}
+
+export function failureHandedOn({ store, name }: Plan, time: number): KnownFailure | undefined {
+  return failures.get(store)?.get(`${time} ${name}`);
 }

@@ -1,0 +1,65 @@
+/**
+ * When the pause before a retry ends on this server. It counts from the failure, so that all servers agree, however late
+ * they came. The fault may be that of one server, so they ask for the lock in this order:
+ *
+ * 1. those that were waiting for the lock when the attempt failed
+ * 2. those that came later, one of which may be the server that failed, after a restart
+ * 3. the one that failed
+ */
+import { clock } from '../base/clock.js';
+import type { Plan } from './plan.js';
+import { ageOfLastFailure } from './records.js';
+import { failureHandedOn, type KnownFailure } from './reload.js';
+import type { Slot } from './timetable.js';
+import { tolerance } from './witness.js';
+
+/** In milliseconds. It is longer than the pause between two polls of a server that waits for the lock. */
+const longestHeadStart = 1_500;
+
+export class RetryPause {
+  /** The last failure of the run that this server knows of. */
+  failure: KnownFailure | undefined;
+  readonly #plan: Plan;
+  readonly #slot: Slot;
+
+  constructor(plan: Plan, slot: Slot) {
+    this.#plan = plan;
+    this.#slot = slot;
+  }
+
+  /**
+   * Notes that an attempt has just failed here, and returns for how many milliseconds this server must pause.
+   *
+   * @param timeLeft for how long this server may still ask for the lock.
+   */
+  afterOwn(attempt: number, pause: number, timeLeft: number): number {
+    const delay = Math.max(0, Math.min(this.#headStart, (timeLeft - pause) / 2));
+    this.failure = { attempt, at: clock.monotonic() + delay };
+    return pause + delay;
+  }
+
+  /** How many milliseconds are left of the pause after the attempt with this number. */
+  async rest(attempt: number, pause: number): Promise<number> {
+    if (pause === 0) return 0;
+    this.failure ??= failureHandedOn(this.#plan, this.#slot.time);
+    if (this.failure?.attempt !== attempt) {
+      const age = pause > tolerance ? await this.#ageInStore() : 0;
+      this.failure = { attempt, at: clock.monotonic() - Math.max(0, age - this.#headStart / 2) };
+    }
+    return Math.floor(this.failure.at + pause - clock.monotonic());
+  }
+
+  /** 0 if the store cannot tell, or if it has missed this failure and gives the age of an earlier one. */
+  async #ageInStore(): Promise<number> {
+    const age = await ageOfLastFailure(this.#plan);
+    // The margins allow for a store that rounds, and for a clock that is behind.
+    const oldest = this.failure
+      ? clock.monotonic() - this.failure.at - tolerance
+      : clock.wall() - this.#slot.time + this.#plan.terms.ttl;
+    return age <= oldest ? age : 0;
+  }
+
+  get #headStart(): number {
+    return Math.min(longestHeadStart, this.#plan.terms.ttl / 2);
+  }
+}
