@@ -7,10 +7,11 @@
  * 3. the one that failed
  */
 import { clock } from '../base/clock.js';
+import { sleepUnlessAborted } from '../waiting/sleep.js';
+import { inTurn } from './backlog.js';
 import type { Plan } from './plan.js';
-import { ageOfLastFailure } from './records.js';
+import { ageOfLastFailure, type RunRecords } from './records.js';
 import { failureHandedOn, type KnownFailure } from './reload.js';
-import type { Slot } from './timetable.js';
 import { tolerance } from './witness.js';
 
 /** In milliseconds. It is longer than the pause between two polls of a server that waits for the lock. */
@@ -20,11 +21,11 @@ export class RetryPause {
   /** The last failure of the run that this server knows of. */
   failure: KnownFailure | undefined;
   readonly #plan: Plan;
-  readonly #slot: Slot;
+  readonly #records: RunRecords;
 
-  constructor(plan: Plan, slot: Slot) {
+  constructor(plan: Plan, records: RunRecords) {
     this.#plan = plan;
-    this.#slot = slot;
+    this.#records = records;
   }
 
   /**
@@ -41,12 +42,33 @@ export class RetryPause {
   /** How many milliseconds are left of the pause after the attempt with this number. */
   async rest(attempt: number, pause: number): Promise<number> {
     if (pause === 0) return 0;
-    this.failure ??= failureHandedOn(this.#plan, this.#slot.time);
+    this.failure ??= failureHandedOn(this.#plan, this.#records.slot.time);
     if (this.failure?.attempt !== attempt) {
       const age = pause > tolerance ? await this.#ageInStore() : 0;
       this.failure = { attempt, at: clock.monotonic() - Math.max(0, age - this.#headStart / 2) };
     }
     return Math.floor(this.failure.at + pause - clock.monotonic());
+  }
+
+  /**
+   * Sleeps for `ms` milliseconds, unless the job is stopped or `signal` aborts. It asks after each ttl whether an attempt
+   * has followed the one with this number, and then ends early, since the server of that attempt may die.
+   */
+  async sleep(attempt: number, ms: number, signal?: AbortSignal): Promise<void> {
+    const { terms, shutdown } = this.#plan;
+    if (ms <= terms.ttl + tolerance) return sleepUnlessAborted(ms, shutdown.stopping, signal);
+    const over = new AbortController();
+    // Beside the sleep, so that a request that hangs does not delay the retry or the next run.
+    void this.#untilBegun(attempt + 1, over.signal).then(() => over.abort());
+    await sleepUnlessAborted(ms, shutdown.stopping, signal, over.signal);
+    over.abort();
+  }
+
+  /** Never rejects. */
+  async #untilBegun(attempt: number, signal: AbortSignal): Promise<void> {
+    const hasBegun = () => inTurn(this.#plan, () => this.#records.hasBegun(attempt));
+    do await sleepUnlessAborted(this.#plan.terms.ttl, signal);
+    while (!signal.aborted && !(await hasBegun().catch(() => false)));
   }
 
   /** 0 if the store cannot tell, or if it has missed this failure and gives the age of an earlier one. */
@@ -55,7 +77,7 @@ export class RetryPause {
     // The margins allow for a store that rounds, and for a clock that is behind.
     const oldest = this.failure
       ? clock.monotonic() - this.failure.at - tolerance
-      : clock.wall() - this.#slot.time + this.#plan.terms.ttl;
+      : clock.wall() - this.#records.slot.time + this.#plan.terms.ttl;
     return age <= oldest ? age : 0;
   }
 
