@@ -16,6 +16,8 @@ export interface Situation {
   readonly part: Part;
   /** Whether the next run is due, or `wait` has ended. */
   readonly isOver: boolean;
+  /** Whether the job was scheduled here before that, or at most a ttl later. */
+  readonly cameInTime: boolean;
 }
 
 /** The options of the job. */
@@ -36,13 +38,14 @@ const mostDeaths = 3;
 const longestPause = 3_600_000;
 
 export function decide(
-  { attempts: { count, unended, last }, part, isOver }: Situation,
+  { attempts: { count, unended, last }, part, isOver, cameInTime }: Situation,
   { attempts: limit, retryDelay }: Retries,
 ): Verdict {
   const isExhausted = limit === undefined ? unended >= mostDeaths : count >= limit;
   // In these two cases, the server of the failed attempt has reported its error.
   if (last === 'failed' && limit === undefined && part !== 'due') return { do: 'leave' };
-  if (last === 'failed' && cameLater(part) && (isExhausted || isOver)) return { do: 'leave' };
+  if (last === 'failed' && cameLater(part) && (isExhausted || (isOver && !cameInTime)))
+    return { do: 'leave' };
   if (isExhausted) return { do: 'give up' };
   if (count === 0 && cameLater(part)) return { do: part === 'expecting' ? 'report' : 'leave' };
   if (isOver) return { do: 'report' };
