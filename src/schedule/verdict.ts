@@ -34,6 +34,12 @@ export type Verdict =
 /** A job may kill or block each process that runs it. Without `attempts`, this many such attempts end a run. */
 const mostDeaths = 3;
 
+/**
+ * A job may also make each process shut down. Without `attempts`, a run begins at most this often. That leaves room for a
+ * rolling deployment, which can stop a long job once on each server.
+ */
+const mostAttempts = 20;
+
 /** In milliseconds. A longer `retryDelay` is kept, but does not grow. */
 const longestPause = 3_600_000;
 
@@ -41,7 +47,7 @@ export function decide(
   { attempts: { count, unended, last }, part, isOver, cameInTime }: Situation,
   { attempts: limit, retryDelay }: Retries,
 ): Verdict {
-  const isExhausted = limit === undefined ? unended >= mostDeaths : count >= limit;
+  const isExhausted = limit === undefined ? count >= mostAttempts || unended >= mostDeaths : count >= limit;
   // In these two cases, the server of the failed attempt has reported its error.
   if (last === 'failed' && limit === undefined && part !== 'due') return { do: 'leave' };
   if (last === 'failed' && cameLater(part) && (isExhausted || (isOver && !cameInTime)))
