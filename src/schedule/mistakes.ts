@@ -2,6 +2,7 @@
  * Notices the usual mistakes in a schedule. A schedule that can run gets a warning and keeps its times, since other
  * servers may still use them. The warnings about a pattern name no job, so that a thousand tenants cause only one.
  */
+import { clock, idlePause } from '../base/clock.js';
 import { shown } from '../base/shown.js';
 import { warnOnce } from '../base/warnings.js';
 import type { Timetable } from './timetable.js';
@@ -94,20 +95,44 @@ export function ttlWarning(timetable: Timetable, ttl: number, time: number): str
   return `The ttl of ${ttl} ms is too long for ${shown(timetable.id)}, whose runs are ${interval} ms apart: after a slow answer or a failure, a server pauses for one ttl and skips runs. Set ttl to at most ${interval / 2}`;
 }
 
-/** By store and by name: the timetables of the jobs of this process that are not stopped. */
-const active = new WeakMap<object, Map<string, Set<Timetable>>>();
+interface ActiveJob {
+  readonly store: object;
+  readonly name: string;
+  readonly timetable: Timetable;
+  readonly body: unknown;
+  readonly terms: { readonly ttl: number };
+}
 
-/** Warns if the name is in use with another timetable. Returns a function that ends this use. */
-export function claimName(store: object, name: string, timetable: Timetable): () => void {
-  const names = active.get(store) ?? new Map<string, Set<Timetable>>();
-  const timetables = names.get(name) ?? new Set();
-  const other = [...timetables].find(({ id }) => id !== timetable.id);
+/** By store and by name: the jobs of this process that are not stopped. */
+const active = new WeakMap<object, Map<string, Set<ActiveJob>>>();
+
+/** Warns if the name is in use with another timetable or another body. Returns a function that ends this use. */
+export function claimName(job: ActiveJob): () => void {
+  const { store, name, timetable } = job;
+  const names = active.get(store) ?? new Map<string, Set<ActiveJob>>();
+  const jobs = names.get(name) ?? new Set();
+  const other = [...jobs].find((each) => each.timetable.id !== timetable.id)?.timetable;
   warnOfMistake(
     other &&
       `The job ${shown(name)} is scheduled for ${shown(other.id)} and for ${shown(timetable.id)}. When both are due at the same time, only one of them runs. Give each job a name of its own`,
   );
-  active.set(store, names.set(name, timetables.add(timetable)));
+  active.set(store, names.set(name, jobs.add(job)));
+  void warnOfTwins(job, jobs);
   return () => {
-    if (timetables.delete(timetable) && timetables.size === 0) names.delete(name);
+    if (jobs.delete(job) && jobs.size === 0) names.delete(name);
   };
+}
+
+/** Tests may schedule the same body several times, to imitate servers. That is no mistake. */
+async function warnOfTwins(job: ActiveJob, jobs: ReadonlySet<ActiveJob>): Promise<void> {
+  const { name, timetable, body, terms } = job;
+  const twins = [...jobs].filter((each) => each.timetable.id === timetable.id && each.body !== body);
+  if (twins.length === 0) return;
+  // A reload may stop the old job after it has scheduled the new one, even just as a run is due.
+  const time = clock.wall();
+  await idlePause(Math.min(terms.ttl, timetable.after(time + 1_000) - time));
+  if (!jobs.has(job) || !twins.some((twin) => jobs.has(twin))) return;
+  warnOfMistake(
+    `The job ${shown(name)} is scheduled twice on the same store object, so its older body may still run. Stop a job before you schedule it again, also when a module is reloaded`,
+  );
 }
