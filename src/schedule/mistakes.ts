@@ -126,7 +126,9 @@ export function claimName(job: ActiveJob): () => void {
 /** Tests may schedule the same body several times, to imitate servers. That is no mistake. */
 async function warnOfTwins(job: ActiveJob, jobs: ReadonlySet<ActiveJob>): Promise<void> {
   const { name, timetable, body, terms } = job;
-  const twins = [...jobs].filter((each) => each.timetable.id === timetable.id && each.body !== body);
+  const twins = [...jobs].filter(
+    (each) => each.timetable.id === timetable.id && each.body !== body,
+  );
   if (twins.length === 0) return;
   // A reload may stop the old job after it has scheduled the new one, even just as a run is due.
   const time = clock.wall();

@@ -37,7 +37,11 @@ export interface KnownFailure {
 const failures = new WeakMap<LockStore, Map<string, KnownFailure>>();
 
 /** A job that is scheduled within a ttl goes on with the pause before the retry. */
-export function handOnFailure({ store, name, terms }: Plan, time: number, failure: KnownFailure): void {
+export function handOnFailure(
+  { store, name, terms }: Plan,
+  time: number,
+  failure: KnownFailure,
+): void {
   const known = failures.get(store) ?? new Map();
   // A copy, since a second reload may hand the same failure on before this entry expires.
   const [key, entry] = [`${time} ${name}`, { ...failure }];

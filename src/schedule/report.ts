@@ -8,11 +8,16 @@ export function runNamed(name: string, period: string): string {
   return `run ${period} of ${jobNamed(name)}`;
 }
 
-/** Never rejects: if `onError` fails, both errors become a warning. */
+/**
+ * Never rejects: if `onError` fails, both errors become a warning.
+ *
+ * @param outlook says what follows. Only the default warning has it, since `onError` gets the body's error unchanged.
+ */
 export async function reportError(
   { name, onError }: Plan,
   error: unknown,
   period?: string,
+  outlook?: string,
 ): Promise<void> {
   const warnOf = (addition: string) => {
     const isOurs = error instanceof DlockError && error.lock === name;
@@ -22,7 +27,7 @@ export async function reportError(
   };
   try {
     if (onError) await onError(error, { name, period });
-    else warnOf('');
+    else warnOf(outlook ? `; ${outlook}` : '');
   } catch (failure) {
     warnOf(`; onError failed, too: ${reasonOf(failure)}`);
   }

@@ -47,7 +47,8 @@ export function decide(
   { attempts: { count, unended, last }, part, isOver, cameInTime }: Situation,
   { attempts: limit, retryDelay }: Retries,
 ): Verdict {
-  const isExhausted = limit === undefined ? count >= mostAttempts || unended >= mostDeaths : count >= limit;
+  const isExhausted =
+    limit === undefined ? count >= mostAttempts || unended >= mostDeaths : count >= limit;
   // In these two cases, the server of the failed attempt has reported its error.
   if (last === 'failed' && limit === undefined && part !== 'due') return { do: 'leave' };
   if (last === 'failed' && cameLater(part) && (isExhausted || (isOver && !cameInTime)))
