@@ -34,7 +34,7 @@ async function interrupt(options?: Options): Promise<void> {
   await clock.passing(job.stop());
 }
 
-test('a process that starts resumes a run that was stopped, however often', async () => {
+test('a process that starts resumes a run that was stopped, also more than three times', async () => {
   for (const _ of '1234') await interrupt();
   server();
   await until(10 * minute);

@@ -203,7 +203,7 @@ test('a failure is a warning if onError is absent or fails', async () => {
     server(() => assert.fail('no data'), { onError });
   await until(minute);
   const [first, second] = warnings.filter(({ code }) => code === 'DLOCK_SCHEDULE');
-  assert.match(`${first}`, /failed: no data\n +at .*schedule\.test\.ts/);
+  assert.match(`${first}`, /failed: no data; .*\n +at .*schedule\.test\.ts/);
   assert.match(`${second}`, /no data; onError failed, too/);
 });
 

@@ -12,6 +12,7 @@ interface Facts {
   readonly hasLimit: boolean;
   readonly isExhausted: boolean;
   readonly isOver: boolean;
+  readonly cameInTime: boolean;
   readonly cameLater: boolean;
   readonly part: Part;
 }
@@ -19,8 +20,8 @@ interface Facts {
 const rows: Record<string, (facts: Facts) => boolean> = {
   'The last attempt failed, the job has no `attempts`, and this server made that attempt or came later.':
     (run) => run.hasFailed && !run.hasLimit && (run.part === 'tried' || run.cameLater),
-  'The last attempt failed, this server came later, and no attempt or no time is left.': (run) =>
-    run.hasFailed && run.cameLater && (run.isExhausted || run.isOver),
+  'The last attempt failed, this server came later, and no attempt is left, or it came over a ttl after the time ran out.':
+    (run) => run.hasFailed && run.cameLater && (run.isExhausted || (run.isOver && !run.cameInTime)),
   'No attempt is left.': (run) => run.isExhausted,
   'It never began, this server came later, and the job had succeeded before.': (run) =>
     run.count === 0 && run.part === 'expecting',
@@ -37,7 +38,7 @@ const verdicts: Record<string, (facts: Facts) => Verdict> = {
   'reports it as missed': () => ({ do: 'report' }),
   'begins after `retryDelay`, doubled for each earlier attempt': ({ count }) => ({
     do: 'begin',
-    pause: retryDelay * 2 ** (count - 1),
+    pause: Math.min(retryDelay * 2 ** (count - 1), 3_600_000),
   }),
   begins: () => ({ do: 'begin', pause: 0 }),
 };
@@ -60,10 +61,13 @@ function* histories(attempts: Attempts, more: number): Generator<Attempts> {
 }
 
 function* combinations() {
-  for (const attempts of histories(noAttempts, 5))
+  const many = { count: 18, unended: 0, last: 'stopped' } as const;
+  for (const attempts of [...histories(noAttempts, 5), ...histories(many, 3)])
     for (const limit of [undefined, 1, 2, 3, 5, Infinity])
       for (const part of ['due', 'tried', 'late', 'expecting'] as const)
-        for (const isOver of [false, true]) yield { attempts, limit, part, isOver };
+        for (const isOver of [false, true])
+          for (const cameInTime of [false, true])
+            yield { attempts, limit, part, isOver, cameInTime };
 }
 
 test('each verdict is that of the first matching row in the manual, and each row is needed', () => {
@@ -73,19 +77,23 @@ test('each verdict is that of the first matching row in the manual, and each row
     Object.keys(rows),
   );
   const unused = new Set(table);
-  for (const { attempts, limit, part, isOver } of combinations()) {
+  for (const { attempts, limit, part, isOver, cameInTime } of combinations()) {
     const facts: Facts = {
       count: attempts.count,
       hasFailed: attempts.last === 'failed',
       hasLimit: limit !== undefined,
-      isExhausted: limit === undefined ? attempts.unended >= 3 : attempts.count >= limit,
+      isExhausted:
+        limit === undefined
+          ? attempts.unended >= 3 || attempts.count >= 20
+          : attempts.count >= limit,
       isOver,
+      cameInTime,
       cameLater: ['late', 'expecting'].includes(part),
       part,
     };
     const row = table.find(({ run }) => rows[run]?.(facts)) ?? assert.fail('no row matches');
     unused.delete(row);
-    const verdict = decide({ attempts, part, isOver }, { attempts: limit, retryDelay });
+    const verdict = decide({ attempts, part, isOver, cameInTime }, { attempts: limit, retryDelay });
     assert.deepEqual(verdict, verdicts[row.server]?.(facts), JSON.stringify(facts));
   }
   assert.deepEqual([...unused], []);
@@ -95,7 +103,7 @@ test('the pause grows up to an hour, and a longer retryDelay is kept', () => {
   const pauseOf = (count: number, retryDelay: number) => {
     const attempts = { count, unended: 0, last: 'failed' } as const;
     const verdict = decide(
-      { attempts, part: 'due', isOver: false },
+      { attempts, part: 'due', isOver: false, cameInTime: true },
       { attempts: Infinity, retryDelay },
     );
     return verdict.do === 'begin' && verdict.pause;

@@ -1,0 +1,124 @@
+/** When a failed run is retried, and by which server, while servers come, go and reload. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { LockStore } from '../../../src/index.js';
+import { lastRecord } from '../../../src/schedule/format.js';
+import {
+  attempts,
+  clock,
+  connect,
+  errors,
+  events,
+  failing,
+  hanging,
+  hour,
+  minute,
+  type Options,
+  outcomes,
+  runs,
+  server,
+  until,
+  working,
+} from './fleet.js';
+
+const options = { attempts: 5, retryDelay: '10m' };
+const minutes = () => runs.map(({ start }) => Math.floor(start / minute));
+
+/** Like Memcached, it does not tell when a lock expires. */
+function withoutExpiries(): LockStore {
+  const store = connect();
+  return {
+    ...store,
+    acquire: async (...request) => ({
+      ...(await store.acquire(...request)),
+      retryAfter: undefined,
+    }),
+  };
+}
+
+/** A server whose body always fails, and which reloads its job every four minutes. */
+async function reloadUntil(end: number, given: Options): Promise<void> {
+  for (let time = 4 * minute; time <= end; time += 4 * minute) {
+    const job = server(failing, given);
+    await until(time);
+    void job.stop();
+  }
+}
+
+for (const [kind, open, retryAt] of [
+  ['tells', connect, 10],
+  ['does not tell', withoutExpiries, 18],
+] as const) {
+  test(`on a store that ${kind} the time of a failure, reloads keep the pauses and the report`, async () => {
+    await reloadUntil(80 * minute, { ...options, store: open() });
+    assert.deepEqual(minutes().slice(0, 4), [0, 10, 31, 60]);
+    assert.equal(events.filter((event) => event === '05:00 missed').length, 1);
+  });
+
+  test(`on a store that ${kind} the time of a failure, a new process retries at minute ${retryAt}`, async () => {
+    await reloadUntil(8 * minute, { ...options, store: open() });
+    server(undefined, { ...options, store: open() });
+    await until(30 * minute);
+    assert.deepEqual(minutes(), [0, retryAt]);
+  });
+}
+
+test('a run whose `wait` has ended is reported in spite of reloads, but not by each of them', async () => {
+  await reloadUntil(80 * minute, { ...options, wait: '5m', store: connect() });
+  assert.equal(events.filter((event) => event === '05:00 missed').length, 1);
+});
+
+test('a server that joins during the pause goes before the one that has failed', async () => {
+  server(failing, options);
+  await until(5 * minute);
+  server(undefined, options);
+  await until(12 * minute);
+  assert.deepEqual(outcomes, ['failed', 'ran', 'done']);
+});
+
+test('the time of an earlier failure does not shorten the pause', async () => {
+  const store = connect();
+  const extend: LockStore['extend'] = (name, ...rest) =>
+    runs.length > 1 && name === lastRecord('import', 'failure')
+      ? failing()
+      : store.extend(name, ...rest);
+  for (const _ of 'ab') server(failing, { ...options, store: { ...store, extend } });
+  await until(hour - 1);
+  assert.deepEqual(minutes(), [0, 10, 31]);
+});
+
+test('a server whose pause ends later takes over an attempt that is stopped meanwhile', async () => {
+  const first = server(
+    (lease, { attempt }) => (attempt === 1 ? failing() : working(hour)(lease)),
+    options,
+  );
+  await until(9 * minute);
+  server(undefined, { ...options, store: withoutExpiries() });
+  await until(12 * minute);
+  await clock.passing(first.stop());
+  await until(13 * minute);
+  assert.deepEqual(outcomes, ['failed', 'stopped', 'ran']);
+});
+
+test('a request that hangs during the pause does not delay the retry', async () => {
+  const store = { ...connect(), timeout: 25_000 };
+  server(failing, { attempts: 2, retryDelay: '35s', store });
+  await until(1_000);
+  Object.assign(store, { extend: hanging });
+  await until(31_000);
+  Object.assign(store, connect());
+  await until(2 * minute);
+  assert.equal(runs[1]?.start, 66_500);
+});
+
+test('without `attempts`, a job that stops each of its processes is given up after 20 attempts', async () => {
+  for (let round = 1; round <= 21; round++) {
+    const job = server(({ signal }) => {
+      void job.stop();
+      signal.throwIfAborted();
+    });
+    await until(round * 2 * minute);
+  }
+  assert.equal(attempts.length, 20);
+  assert.match(errors.join(), /given up .* attempt 20 was stopped/);
+});
