@@ -8,7 +8,7 @@
  * - `request-checker.ts`: each request to the store, and its answer
  * - `caller.ts`, `group.ts`, `leader.ts`: the result of a call to the library
  * - `memcached/run.ts`: the real MemcacheStore and its queue
- * - `schedule/beginnings.ts`, `schedule/verdict.ts`: the runs of a schedule, when a body begins and at the end
+ * - `schedule/beginnings.ts`, `schedule/verdict.ts`, `schedule/progress.ts`: the runs of a schedule
  *
  * Then add a mutant that breaks it. A mutant that survives shows that the check is too weak, or that hardly any run
  * reaches it.
@@ -90,6 +90,15 @@ export type Invariant =
   | 'a run without attempts left is given up'
   | 'a run that succeeded is not reported as missed'
   | 'a punctual run gets no pause, even behind a backlog'
+  | 'without `attempts`, a run begins at most 20 times'
+  | 'a due run begins'
+  | 'a failed run is retried after its pause'
+  | 'a stopped or interrupted run is taken over within two ttls'
+  | 'a broken server does not keep the retries from a healthy one'
+  | 'a run that ends with attempts left is reported as missed'
+  | 'a run with attempts left is not given up'
+  | 'each failure is reported'
+  | 'a stop resolves soon after its body has ended'
   // The simulation itself
   | 'a failed request reaches the store within the timeout or never'
   | 'a reservation expires';

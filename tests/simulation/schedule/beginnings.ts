@@ -7,7 +7,7 @@ const punctual = 1_000;
 
 /** @param attempt not yet part of the history. */
 export function checkBeginning(history: History, attempt: Attempt): void {
-  const { member, run, start } = attempt;
+  const { member, generation, run, start } = attempt;
   const about = `${named(run)} on ${member.process.name}`;
   for (const other of history.running) {
     if (other.run.job !== run.job || !other.isAtWork()) continue;
@@ -25,7 +25,7 @@ export function checkBeginning(history: History, attempt: Attempt): void {
   const isDue = member.process.wall() >= run.wall || member.clockSteps > 0;
   must(isDue || attempt.isByHand, 'a run does not begin before it is due', about);
   // With `wait`, an attempt that the store has just counted still begins.
-  const { at = Infinity, wait = 0 } = member.stopped ?? {};
+  const { at = Infinity, wait = 0 } = generation.stopped ?? {};
   const isCounted =
     wait > 0 && (start <= at + history.script.store.timeout || history.had(['stall'], at));
   must(start <= at || isCounted, 'a stopped job begins nothing', about);
@@ -33,7 +33,11 @@ export function checkBeginning(history: History, attempt: Attempt): void {
   if (attempt.isByHand) return;
   checkDeaths(history, attempt, about);
   checkRetryDelay(history, attempt, about);
-  if (member.startWall >= run.wall) checkResumption(history, attempt, about);
+  // A reload within a second of the due time hands the run on.
+  const isHandedOn = member.generations
+    .slice(1)
+    .some(({ startWall }) => Math.abs(startWall - run.wall) <= punctual);
+  if (generation.startWall >= run.wall && !isHandedOn) checkResumption(history, attempt, about);
 }
 
 /**
@@ -51,7 +55,10 @@ function wasPunctualAfterLoss(history: History, { member, run, start }: Attempt)
 }
 
 /** Whether the store may not know of a success. An outage of the store itself is no excuse: all servers wait for it. */
-function mayBeUnrecorded(history: History, { member, run, start, end }: Attempt): boolean {
+function mayBeUnrecorded(
+  history: History,
+  { member, generation, run, start, end }: Attempt,
+): boolean {
   const { options, store } = history.script;
   if (history.had(['data loss'], start - options.ttl)) return true;
   // If the record has failed, an error follows.
@@ -60,13 +67,13 @@ function mayBeUnrecorded(history: History, { member, run, start, end }: Attempt)
   if (history.had(['kill', 'stall', 'partition', 'lose replies'], at, Infinity, member))
     return true;
   // A server stops recording when it is stopped, or its clock says that the next run is overdue.
-  const mayStop = member.stopped !== undefined || member.clockSteps > 0;
+  const mayStop = generation.stopped !== undefined || member.clockSteps > 0;
   return mayStop && history.had(outages, at - store.timeout, Infinity, member);
 }
 
 function checkCount(
   history: History,
-  { member, run, number, start, isByHand }: Attempt,
+  { member, generation, run, number, start, isByHand }: Attempt,
   about: string,
 ): void {
   const { attempts, ttl } = history.script.options;
@@ -77,7 +84,11 @@ function checkCount(
   const isAllowed = Math.max(counted.length + 1, number) <= (attempts ?? Infinity);
   must(isAllowed || isByHand, 'a run begins at most `attempts` times', about);
   must(number > (counted.at(-1)?.number ?? 0), 'each attempt has a higher number', about);
-  const mayRepeat = attempts !== undefined || !hasReported(run, member, 'failed');
+  const isEndless = attempts === undefined && Math.max(counted.length + 1, number) > 20;
+  must(!isEndless || isByHand, 'without `attempts`, a run begins at most 20 times', about);
+  const own = run.attempts.find((each) => each.generation === generation);
+  const mayRepeat =
+    attempts !== undefined || !own || !hasReported(run, member, 'failed', own.start);
   must(
     mayRepeat || isByHand,
     'without `attempts`, a server does not repeat its own failure',
@@ -108,10 +119,14 @@ function checkRetryDelay(history: History, { run, number, start }: Attempt, abou
   must(isLate, 'a retry waits for `retryDelay`, which doubles', about);
 }
 
-/** For a process that has started after the run was due. */
-function checkResumption(history: History, { member, run, number }: Attempt, about: string): void {
+/** For a job that was scheduled after the run was due. */
+function checkResumption(
+  history: History,
+  { generation, run, number }: Attempt,
+  about: string,
+): void {
   const { attempts, catchUp } = history.script.options;
-  if (catchUp && member.startWall - run.wall <= catchUp) return;
+  if (catchUp && generation.startWall - run.wall <= catchUp) return;
   const invariant = 'a process that starts only resumes an interrupted run';
   must(catchUp !== 0, invariant, `${about}, although catchUp is 0`);
   must(number > 1 || run.attempts.length > 0, invariant, `${about}, which has never begun`);
@@ -120,6 +135,8 @@ function checkResumption(history: History, { member, run, number }: Attempt, abo
     return;
   const last = run.attempts.at(-1);
   const hasFailed =
-    last?.number === number - 1 && !last.isByHand && hasReported(run, last.member, 'failed');
+    last?.number === number - 1 &&
+    !last.isByHand &&
+    hasReported(run, last.member, 'failed', last.start);
   must(!hasFailed, invariant, `${about}, whose last attempt has failed`);
 }

@@ -1,18 +1,33 @@
 /** What has happened in a fleet, as its application and its operator see it. Times are true times unless they say otherwise. */
 import type { DlockEvents } from '../../../src/index.js';
-import { attemptRecord } from '../../../src/schedule/format.js';
+import { attemptRecord, type Ending } from '../../../src/schedule/format.js';
 import type { SimulatedServer } from '../server.js';
 import type { World } from '../world.js';
 import type { Member } from './member.js';
 import { type Action, type FleetScript, firstDue, startWall } from './script.js';
 
+/** The jobs of a process, from its start or a reload until the next reload or its end. */
+export interface Generation {
+  readonly member: Member;
+  readonly start: number;
+  /** What the clock of the process showed then. */
+  readonly startWall: number;
+  /** When `stop` was called, and with which `wait`. */
+  stopped?: { readonly at: number; readonly wait: number };
+  /** When those calls resolved. */
+  endedAt?: number;
+}
+
 /** One call of a body. */
 export interface Attempt {
   readonly member: Member;
+  readonly generation: Generation;
   readonly run: Run;
   readonly number: number;
   /** Whether `job.run` has begun it. */
   readonly isByHand: boolean;
+  /** Whether that call has rejected. After `maxHold`, it does so while the body goes on. */
+  isRejected?: boolean;
   readonly start: number;
   /** Undefined if the body never reads it. */
   readonly signal: AbortSignal | undefined;
@@ -74,6 +89,10 @@ export class History {
     return Array.from({ length: this.script.jobs }, (_, index) => `job${index}`);
   }
 
+  get generations(): Generation[] {
+    return this.members.flatMap(({ generations }) => generations);
+  }
+
   get runs(): Run[] {
     return [...this.#runs.values()];
   }
@@ -87,14 +106,19 @@ export class History {
   }
 
   /** How many attempts the store has counted. An attempt can be counted although its body never began. */
-  counted({ job, period }: Run): number {
-    const isCounted = (attempt: number) => {
-      const record = attemptRecord(job, period, attempt, 'began');
-      return this.#store.log.some(({ name, answer }) => name === record && Object(answer).granted);
-    };
+  counted(run: Run): number {
     let count = 0;
-    while (isCounted(count + 1)) count += 1;
+    while (this.recordedAt(run, count + 1, 'began') < Infinity) count += 1;
     return count;
+  }
+
+  /** When the store learned that an attempt has begun, or has ended in that way. Infinity if it never did. */
+  recordedAt({ job, period }: Run, attempt: number, event: 'began' | Ending): number {
+    const record = attemptRecord(job, period, attempt, event);
+    const entry = this.#store.log.find(
+      ({ name, answer }) => name === record && Object(answer).granted,
+    );
+    return entry?.at ?? Infinity;
   }
 
   /** All runs of all jobs that were due by then. */
@@ -148,12 +172,19 @@ export function retryPause({ script }: History, attempt: number): number {
   return (script.options.retryDelay ?? 1_000) * 2 ** (attempt - 1);
 }
 
+/** When the jobs were told to stop, or their process was killed. */
+export function servedUntil({ member, stopped }: Generation): number {
+  return Math.min(member.servedUntil, stopped?.at ?? Infinity);
+}
+
 export function hasSucceeded({ attempts }: Run): boolean {
   return attempts.some(({ end }) => end?.how === 'succeeded');
 }
 
-export function hasReported(run: Run, member: Member, what: Report['what']): boolean {
-  return run.reports.some((report) => report.member === member && report.what === what);
+export function hasReported(run: Run, member: Member, what: Report['what'], since = 0): boolean {
+  return run.reports.some(
+    (report) => report.member === member && report.what === what && report.at >= since,
+  );
 }
 
 export function named({ job, period }: Run): string {

@@ -7,7 +7,14 @@ import { SimulatedProcess } from '../process.js';
 import type { SimulatedServer } from '../server.js';
 import { type Fate, Wire } from '../wire.js';
 import { checkBeginning } from './beginnings.js';
-import { type Attempt, type History, named, type Report } from './history.js';
+import {
+  type Attempt,
+  type Generation,
+  type History,
+  named,
+  type Report,
+  type Run,
+} from './history.js';
 import { type Body, startWall } from './script.js';
 
 /** What the processes of a fleet share. */
@@ -16,7 +23,7 @@ export interface Surroundings {
   readonly store: SimulatedServer;
   random(): number;
   /** Says what the body does that begins now. */
-  nextBody(member: Member): Body;
+  nextBody(member: Member, run: Run): Body;
   fail(violation: unknown): void;
 }
 
@@ -26,17 +33,15 @@ export class Member {
   /** The index of its server in the script. */
   readonly server: number;
   readonly start: number;
-  /** What its clock showed at its start. */
-  readonly startWall: number;
+  readonly generations: Generation[] = [];
   /** How far its clock was set in all, in either direction. */
   clockSteps = 0;
-  /** When `stop` was called, and with which `wait`. */
-  stopped: { readonly at: number; readonly wait: number } | undefined;
   /** When it was killed, or told to stop. */
   servedUntil = Infinity;
   exitedAt = Infinity;
   readonly #around: Surroundings;
-  readonly #jobs: Job[];
+  #jobs: Job[] = [];
+  readonly #stops: Promise<unknown>[] = [];
   /** The period for which a call of `job.run` is pending, or `now`. */
   #byHand: string | undefined;
 
@@ -46,9 +51,9 @@ export class Member {
     this.#around = around;
     this.server = server;
     this.start = world.now;
-    this.startWall = startWall + world.now + (script.clocks[server] ?? 0);
+    const wall = startWall + world.now + (script.clocks[server] ?? 0);
     const name = `p${history.members.push(this) - 1}`;
-    this.process = new SimulatedProcess(name, world, 1, copy, this.startWall);
+    this.process = new SimulatedProcess(name, world, 1, copy, wall);
     this.wire = new Wire(world, this.process, store, this.#fates(), undefined, script.store);
     Object.assign(this.wire, { maxAttemptsInFlight: script.store.maxAttemptsInFlight });
     world.log('started', name);
@@ -56,9 +61,11 @@ export class Member {
       const isGivenUp = Object(error).code === 'ERR_DLOCK_RUN_GIVEN_UP';
       this.#report(name, period, isGivenUp ? 'given-up' : outcome);
     });
-    // With the same order everywhere, the servers would meet at each lock at the same moment.
-    const names = server % 2 === 0 ? history.jobs : history.jobs.reverse();
-    this.#jobs = names.map((name) => this.#schedule(name));
+    this.#scheduleAll();
+  }
+
+  get latest(): Generation {
+    return this.generations.at(-1) as Generation;
   }
 
   /** Whether it is running, and has not been told to stop. */
@@ -70,11 +77,17 @@ export class Member {
   stop(wait: number): void {
     this.servedUntil = Math.min(this.servedUntil, this.#around.history.world.now);
     this.process.do('calls', () => {
-      if (this.stopped) return;
-      this.stopped = { at: this.#around.history.world.now, wait };
-      const stops = this.#jobs.map((job) => job.stop({ wait }));
-      Promise.all(stops).then(() => this.exit(), this.#around.fail);
-      this.process.later(wait + 2, () => this.#check(() => this.#checkAllAborted()));
+      if (this.latest.stopped) return;
+      this.#stopAll(wait);
+      void Promise.all(this.#stops).then(() => this.exit());
+    });
+  }
+
+  reload(wait: number): void {
+    this.process.do('calls', () => {
+      if (!this.isServing) return;
+      this.#stopAll(wait);
+      this.#scheduleAll();
     });
   }
 
@@ -83,10 +96,16 @@ export class Member {
     this.process.do('calls', () => {
       const { interval } = this.#around.history.script.timetable;
       const time = new Date(Math.floor(this.process.wall() / interval) * interval);
-      if (this.#byHand || this.stopped) return;
+      if (this.#byHand || this.latest.stopped) return;
       this.#byHand = which === 'now' ? which : time.toISOString().replace('.000', '');
       const settle = () => (this.#byHand = undefined);
-      this.#jobs[0]?.run(which === 'now' ? undefined : time).then(settle, settle);
+      const reject = () => {
+        for (const attempt of this.#around.history.running)
+          if (attempt.member === this && attempt.run.period === this.#byHand)
+            attempt.isRejected = true;
+        settle();
+      };
+      this.#jobs[0]?.run(which === 'now' ? undefined : time).then(settle, reject);
     });
   }
 
@@ -100,23 +119,44 @@ export class Member {
     this.wire.abandon();
   }
 
-  #schedule(name: string): Job {
+  #stopAll(wait: number): void {
+    const { world } = this.#around.history;
+    const generation = this.latest;
+    generation.stopped = { at: world.now, wait };
+    const stops = Promise.all(this.#jobs.map((job) => job.stop({ wait })));
+    this.#stops.push(stops.then(() => (generation.endedAt = world.now), this.#around.fail));
+    this.process.later(wait + 2, () => this.#check(() => this.#checkAllAborted(generation)));
+  }
+
+  #scheduleAll(): void {
+    const { jobs, world } = this.#around.history;
+    this.generations.push({ member: this, start: world.now, startWall: this.process.wall() });
+    // With the same order everywhere, the servers would meet at each lock at the same moment.
+    const names = this.server % 2 === 0 ? jobs : jobs.reverse();
+    this.#jobs = names.map((name) => this.#schedule(name, this.latest));
+  }
+
+  #schedule(name: string, generation: Generation): Job {
     const { history } = this.#around;
     const { timetable, options } = history.script;
     return this.process.core.schedule(
       this.wire,
       name,
       timetable.pattern,
-      (lease, run) => this.#work(lease, run),
+      (lease, run) => this.#work(generation, lease, run),
       { ...options, onError: (error, { period }) => this.#report(name, period, 'error', error) },
     );
   }
 
-  #work(lease: Lease, { time, period, attempt: number }: ScheduledRun): Promise<void> {
+  #work(
+    generation: Generation,
+    lease: Lease,
+    { time, period, attempt: number }: ScheduledRun,
+  ): Promise<void> {
     const { history, nextBody } = this.#around;
     const { process } = this;
     const run = history.run(lease.name, time.getTime(), period);
-    const { ms, end, onAbort } = nextBody(this);
+    const { ms, end, onAbort } = nextBody(this, run);
     const signal = onAbort === 'ignores' ? undefined : lease.signal;
     const hasLease = () => (process.deadlineOf(lease) ?? -Infinity) > process.leaseTime;
     // The signal of a process that was stalled aborts only when that process resumes.
@@ -124,6 +164,7 @@ export class Member {
       signal && process.awakeFor > 1 ? !signal.aborted : hasLease() && !signal?.aborted;
     const attempt: Attempt = {
       member: this,
+      generation,
       run,
       number,
       isByHand: period.includes('.') || period === this.#byHand,
@@ -138,7 +179,7 @@ export class Member {
     return new Promise((resolve, reject) => {
       const finish = (throws: boolean, error: unknown) => {
         const isAborted = signal?.aborted || !lease.held;
-        const hasFailed = throws && error !== signal?.reason && !this.stopped;
+        const hasFailed = throws && error !== signal?.reason && !generation.stopped;
         this.#end(attempt, hasFailed ? 'threw' : isAborted || throws ? 'aborted' : 'succeeded');
         if (throws) reject(error);
         else resolve();
@@ -152,16 +193,16 @@ export class Member {
     });
   }
 
-  #checkAbort({ run, end }: Attempt, reason: unknown): void {
+  #checkAbort({ generation, run, end }: Attempt, reason: unknown): void {
     if (end || reason instanceof this.process.core.LeaseLostError) return;
-    const { at = Infinity, wait = 0 } = this.stopped ?? {};
+    const { at = Infinity, wait = 0 } = generation.stopped ?? {};
     const isInTime = this.#around.history.world.now >= at + wait;
     must(isInTime, 'a stop aborts a body when `wait` is over', named(run));
   }
 
-  #checkAllAborted(): void {
-    for (const { member, run, signal } of this.#around.history.running) {
-      const isOverdue = member === this && signal?.aborted === false;
+  #checkAllAborted(stopped: Generation): void {
+    for (const { generation, run, signal } of this.#around.history.running) {
+      const isOverdue = generation === stopped && signal?.aborted === false;
       must(!isOverdue, 'a stop aborts a body when `wait` is over', named(run));
     }
   }

@@ -219,6 +219,42 @@ export const scheduleMutants: readonly Mutant[] = [
     replacement: 'true',
   },
   {
+    name: 'a process that starts begins the pause before a retry again',
+    file: 'schedule/retry-pause.ts',
+    text: 'return age <= oldest ? age : 0;',
+    replacement: 'return 0;',
+  },
+  {
+    name: 'a reload forgets the time of the failure',
+    file: 'schedule/agenda.ts',
+    text: '!isOver && run?.retry.failure',
+    replacement: 'false',
+  },
+  {
+    name: 'the server that has failed asks for the lock first',
+    file: 'schedule/retry-pause.ts',
+    text: 'Math.min(this.#headStart, (timeLeft - pause) / 2)',
+    replacement: '0',
+  },
+  {
+    name: 'a server sleeps through an attempt that begins during its pause',
+    file: 'schedule/retry-pause.ts',
+    text: 'ms <= terms.ttl + tolerance',
+    replacement: 'true',
+  },
+  {
+    name: 'a server that came later does not report a run with attempts left',
+    file: 'schedule/verdict.ts',
+    text: 'isOver && !cameInTime',
+    replacement: 'isOver',
+  },
+  {
+    name: 'a job that stops its process is resumed without end',
+    file: 'schedule/verdict.ts',
+    text: 'const mostAttempts = 20;',
+    replacement: 'const mostAttempts = Infinity;',
+  },
+  {
     name: 'a stop does not wait',
     file: 'schedule/shutdown.ts',
     text: 'if (wait > 0) deadline.setIn(wait);',

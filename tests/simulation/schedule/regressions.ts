@@ -32,6 +32,20 @@ const deadly: Body = {
 
 export const fleetRegressions: readonly { title: string; script: FleetScript }[] = [
   {
+    title:
+      'the rejection of a run by hand after maxHold is its report, even if the process is killed later',
+    script: {
+      ...fleet,
+      options: { ttl: 3_000, attempts: 1, maxHold: 2_000 },
+      bodies: [{ ms: 0, end: 'hangs', onAbort: 'ignores' }],
+      steps: [
+        { after: 4_000, server: 0, action: { do: 'kill', ms: 2_000 } },
+        { after: 6_000, server: 0, action: { do: 'run latest', ms: 0 } },
+        { after: 4_000, server: 0, action: { do: 'kill', ms: 100 } },
+      ],
+    },
+  },
+  {
     title: 'three deaths end a run, also on a server that has stood by from the start',
     script: { ...fleet, clocks: [0, 0, 0, 0], bodies: [deadly, deadly, deadly] },
   },

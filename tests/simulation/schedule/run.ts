@@ -38,7 +38,7 @@ export class FleetRun {
       history: this.#history,
       store: this.#store,
       random,
-      nextBody: (member) => this.#nextBody(member),
+      nextBody: (member, run) => this.#nextBody(member, run),
       fail: (violation) => this.fail(violation),
     };
     this.#startProcess = (server) => new Member(server, makeCore({ random, warn() {} }), around);
@@ -90,7 +90,7 @@ export class FleetRun {
     const history = this.#history;
     const knows = (member: Member, run: Run) =>
       !member.isServing ||
-      member.startWall >= run.wall ||
+      member.latest.startWall >= run.wall ||
       hasReported(run, member, 'ran') ||
       hasReported(run, member, 'done');
     const isOver = (run: Run) =>
@@ -99,14 +99,22 @@ export class FleetRun {
     return now > this.#calmAt + 3 * this.#script.options.ttl && history.dueUntil(now).every(isOver);
   }
 
-  #nextBody(member: Member): Body {
-    const body = this.#isOver ? undefined : this.#bodies.next().value;
+  #nextBody(member: Member, run: Run): Body {
+    const body = this.#isOver ? undefined : this.#withFlaw(this.#bodies.next().value, member, run);
     if (!body) return { ms: this.#script.usualBody, end: 'returns', onAbort: 'throws' };
     const { ms, fault } = body;
     if (body.end === 'blocks') this.#perform({ do: 'stall', ms }, member);
     if (fault) this.#plan(Math.max(0, ms - fault.early), () => this.#perform(fault.action, member));
     this.#plan(Math.max(ms, this.#script.options.maxHold ?? 0));
     return body;
+  }
+
+  #withFlaw(body: Body | undefined, { server }: Member, { due }: Run): Body | undefined {
+    const { flaw, usualBody: ms } = this.#script;
+    if (!flaw || due !== firstDue || (flaw === 'broken server' && server > 0)) return body;
+    const failing: Body = { ms, onAbort: 'throws', ...body, end: 'throws' };
+    if (flaw !== 'stops its process') return failing;
+    return { ...failing, fault: { early: failing.ms, action: { do: 'stop', ms: 100, wait: 0 } } };
   }
 
   /** The fleet is not calm before this has happened. */
@@ -121,15 +129,23 @@ export class FleetRun {
   /** @param member undefined while its server is down. */
   #perform(action: Action, member: Member | undefined): void {
     const { ms } = action;
-    const isOfFleet = ['deploy', 'restart', 'freeze'].includes(action.do);
+    const isOfFleet = ['deploy', 'reload', 'join', 'restart', 'freeze'].includes(action.do);
     if (!isOfFleet && !member?.isServing) return;
     const affected = isOfFleet ? undefined : member;
     this.#world.log(action.do, affected?.process.name ?? 'all', () => JSON.stringify(action));
-    this.#note(action.do, action.do === 'set clock' ? 0 : ms, affected);
+    this.#note(
+      action.do === 'lose machine' ? 'kill' : action.do,
+      action.do === 'set clock' ? 0 : ms,
+      affected,
+    );
     if (affected) this.#afflict(affected, action);
     else if (action.do === 'freeze') this.#store.freeze(ms);
     else if (action.do === 'restart') this.#restart(action);
-    else if (action.do === 'deploy') {
+    else if (action.do === 'join') this.#startProcess(this.#history.members.length);
+    else if (action.do === 'reload') {
+      for (const each of this.#history.members) each.reload(action.wait);
+      this.#plan(action.wait);
+    } else if (action.do === 'deploy') {
       for (const server of this.#script.clocks.keys()) {
         const stop = { do: 'stop', ms: 100, wait: action.wait } as const;
         this.#plan(server * ms, () => this.#perform(stop, this.#serving(server)));
@@ -147,7 +163,7 @@ export class FleetRun {
     }
     if (action.do === 'run now') member.runByHand('now');
     if (action.do === 'run latest') member.runByHand('latest');
-    if (action.do === 'kill') member.exit();
+    if (action.do === 'kill' || action.do === 'lose machine') member.exit();
     if (action.do === 'stop') {
       member.stop(action.wait);
       // As an orchestrator does when the grace period is over.

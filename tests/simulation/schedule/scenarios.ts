@@ -15,6 +15,7 @@ const ofProcesses: fc.Arbitrary<Action> = fc.oneof(
   fc.record({ do: some('kill' as const), ms: fc.oneof(between(0, 500), duration) }),
   fc.record({ do: some('stop' as const), ms: duration, wait }),
   fc.record({ do: some('deploy' as const), ms: some(0, 300, 2_000), wait }),
+  fc.record({ do: some('reload' as const), ms: some(0 as const), wait }),
   fc.record({ do: some('run now' as const, 'run latest' as const), ms: some(0 as const) }),
 );
 const restart = (ms: fc.Arbitrary<number>) =>
@@ -123,6 +124,55 @@ const ofRetries = fc.record({
   steps: some([]),
 });
 
+const join = some<Action>({ do: 'join', ms: 0 });
+const change = fc.oneof(join, join, ofProcesses, ofProcesses, ofAll);
+const changes = fc.array(
+  fc.record({ after: between(0, 40_000), server: fc.nat(2), action: change }),
+  { maxLength: 4 },
+);
+const reloads = fc
+  .tuple(some(12_500, 17_000, 25_000), wait)
+  .map(([after, wait]) =>
+    Array<Step>(Math.floor(125_000 / after)).fill({
+      after,
+      server: 0,
+      action: { do: 'reload', ms: 0, wait },
+    }),
+  );
+
+/** The first run needs many attempts, with pauses of several ttls, while the fleet changes. */
+const ofLongRetries = fc.record({
+  ...oneJob(ofProcesses, some(0)),
+  timetable: some({ pattern: '120s', interval: 120_000 }),
+  options: fc.record({
+    ttl: some(3_000),
+    attempts: sometimes(3, 5, 14, 14),
+    retryDelay: some(undefined, 4_000, 15_000, 30_000),
+    wait: some(undefined, undefined, undefined, undefined, 0, 70_000),
+    catchUp: sometimes(undefined, 100_000),
+    maxHold: sometimes(2_000),
+  }),
+  clocks: some([0], [0], [0, 0], [0, 300, 0]),
+  flaw: some<FleetScript['flaw']>(
+    'broken server',
+    'broken server',
+    'always throws',
+    'always throws',
+    'stops its process',
+  ),
+  bodies: fc.array(
+    fc.oneof(
+      some<Body>(
+        { ms: 300, end: 'returns', onAbort: 'throws' },
+        { ms: 4_000, end: 'returns', onAbort: 'throws' },
+      ),
+      interrupted(fc.oneof(some<Action>({ do: 'lose machine', ms: 0 }), change)),
+    ),
+    { maxLength: 3 },
+  ),
+  steps: fc.oneof(changes, changes, reloads),
+});
+
 /** The store fails while a body runs or ends, and other servers stand by. */
 const ofTakeovers = fc.record({
   ...oneJob(ofStore, some(0)),
@@ -194,6 +244,7 @@ export const ofFleet: fc.Arbitrary<FleetScript> = fc.oneof(
   { weight: 1, arbitrary: fc.record(oneJob(ofStore, nearlyRight)) },
   { weight: 4, arbitrary: fc.record(oneJob(ofAll, fc.oneof(nearlyRight, between(-4_000, 4_000)))) },
   { weight: 3, arbitrary: ofRetries },
+  { weight: 3, arbitrary: ofLongRetries },
   { weight: 3, arbitrary: ofTakeovers },
   { weight: 1, arbitrary: ofBacklog },
 );

@@ -1,10 +1,11 @@
 /**
  * Runs `schedule` in a simulated fleet. `../simulation.test.ts` describes the machinery and its variables.
  *
- * - `scenarios.ts` generates a script: kills, stops, deployments, outages, lost replies, a store that forgets, clocks
+ * - `scenarios.ts` generates a script: kills, stops, reloads, deployments, outages, lost replies, a store that forgets, clocks
  *   that differ, bodies that throw, hang or block, runs by hand, and many schedules behind a slow store.
  * - `run.ts` plays it, with a `Member` for each process. They write what they see into the `History`.
- * - `beginnings.ts` checks each body that begins, and `verdict.ts` each run at the end.
+ * - `beginnings.ts` checks each body that begins, and `verdict.ts` each run at the end. `progress.ts` checks that
+ *   each attempt and each report has come in time.
  *
  * `npm run stress simulation schedule` makes many random runs.
  */

@@ -28,6 +28,8 @@ export interface FleetScript {
   /** What the bodies do, in the order in which they begin. All further ones succeed after `usualBody`. */
   readonly bodies: readonly Body[];
   readonly usualBody: number;
+  /** What goes wrong in each body of the first run: it throws on the first server or on all, or stops its process. */
+  readonly flaw?: 'broken server' | 'always throws' | 'stops its process' | undefined;
   readonly steps: readonly Step[];
 }
 
@@ -57,6 +59,12 @@ export type Action =
   | { readonly do: 'stop'; readonly ms: number; readonly wait: number }
   /** Stops and replaces all servers, each `ms` after the one before. */
   | { readonly do: 'deploy'; readonly ms: number; readonly wait: number }
+  /** Each process stops its jobs, and schedules them again at once. */
+  | { readonly do: 'reload'; readonly ms: 0; readonly wait: number }
+  /** A further server starts. */
+  | { readonly do: 'join'; readonly ms: 0 }
+  /** The process is killed, and no other takes its place. */
+  | { readonly do: 'lose machine'; readonly ms: 0 }
   /** Calls `job.run`: without a time, or for the latest due run. */
   | { readonly do: 'run now' | 'run latest'; readonly ms: 0 }
   /** With 0 `ms`, the store restarts between two answers, and no request fails. */

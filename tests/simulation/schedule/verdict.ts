@@ -4,6 +4,7 @@ import { must } from '../invariants.js';
 import type { SimulatedServer } from '../server.js';
 import {
   type Attempt,
+  type Generation,
   type History,
   hasReported,
   hasSucceeded,
@@ -12,19 +13,22 @@ import {
   type Report,
   type Run,
   retryPause,
+  servedUntil,
 } from './history.js';
-import type { Member } from './member.js';
+import { checkProgress, checkStops } from './progress.js';
 import { firstDue } from './script.js';
 
 /** @param calmAt when the last fault has ended. A later run may still be in progress. */
 export function judge(history: History, store: SimulatedServer, calmAt: number): void {
   for (const run of history.dueUntil(calmAt)) {
     checkPause(history, run);
+    checkProgress(history, run);
     if (hasSucceeded(run)) continue;
     checkReported(history, run);
     checkTakeover(history, run);
     checkGivenUp(history, run);
   }
+  checkStops(history);
   for (const run of history.runs) {
     for (const report of run.reports) {
       if (report.what === 'missed' || report.what === 'given-up')
@@ -40,14 +44,14 @@ function checkReported(history: History, run: Run): void {
   // Without `maxHold`, a body may take as long as it likes.
   if (last && !last.end && options.maxHold === undefined) return;
   // The caller of `job.run` gets its error.
-  if (last?.isByHand && last.end?.how !== 'killed') return;
+  if (last?.isByHand && (last.isRejected || last.end?.how !== 'killed')) return;
   if (last && diedBeforeItsReport(history, last)) return;
   const isInStore =
     last && options.catchUp !== 0 && !history.had(['data loss'], last.start - options.ttl);
   // A process that starts looks at the latest due run, and at the one before.
   const latestStart = isInStore ? run.wall + 2 * timetable.interval : run.wall;
   const witness = history.members.find(
-    (member) => member.isServing && member.startWall < latestStart,
+    (member) => member.isServing && member.latest.startWall < latestStart,
   );
   const isTold = run.reports.some(
     ({ what }) => what === 'error' || (what === 'held' && !isInStore),
@@ -82,29 +86,30 @@ function checkTakeover(history: History, run: Run): void {
   const from = history.calmAfter(run, needed);
   const to = from + needed;
   if (to > run.due + timetable.interval) return;
-  const able = history.members.find(
-    (member) =>
-      member.start <= from && member.servedUntil > to && mayBegin(history, run, member, to),
-  );
+  const able = history.generations.find(
+    (each) => each.start <= from && servedUntil(each) > to && mayBegin(history, run, each, to),
+  )?.member;
   must(!able, 'an unfinished run is taken over', `${named(run)}, not by ${able?.process.name}`);
 }
 
 /** Whether the process certainly had the right to begin another attempt at the time `at`. */
-function mayBegin(history: History, run: Run, member: Member, at: number): boolean {
+function mayBegin(
+  history: History,
+  run: Run,
+  { member, startWall }: Generation,
+  at: number,
+): boolean {
   const { attempts, catchUp, maxHold = Infinity } = history.script.options;
   const last = run.attempts.at(-1);
-  const isNew = member.startWall >= run.wall;
+  const isNew = startWall >= run.wall;
+  if (attempts === undefined && history.counted(run) >= 20) return false;
   if (attempts === undefined && hasReported(run, member, 'failed')) return false;
   if (attempts === undefined && !isNew) return !mayHaveThreeDeaths(history, run, at);
   if (isNew && (!last || catchUp === 0)) return false;
-  // A request that fails may use up an attempt, and so may a process that ends just before its body begins.
+  // The store may not know how the attempts have ended.
   const since = run.due - history.skew;
   if (history.had([...outages, 'data loss'], since, at)) return false;
-  const ends = history.faultsIn(['kill', 'stop'], since, at);
-  if (attempts !== undefined) {
-    const unseen = ends.filter((fault) => fault.member !== last?.member);
-    return (last?.number ?? 0) + unseen.length < attempts;
-  }
+  if (attempts !== undefined) return history.counted(run) < attempts;
   // `maxHold` counts from a moment before the body begins.
   const wasInterrupted =
     last?.end && last.end.how !== 'threw' && last.end.at - last.start < maxHold - 100;
@@ -146,7 +151,7 @@ function checkMiss(history: History, store: SimulatedServer, run: Run, report: R
   const isCaughtUp =
     Boolean(options.catchUp) &&
     options.wait !== undefined &&
-    success.member.start > report.at - timeout;
+    success.generation.start > report.at - timeout;
   const isExcused =
     isCaughtUp ||
     success.isByHand ||
