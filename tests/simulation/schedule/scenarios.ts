@@ -130,15 +130,13 @@ const changes = fc.array(
   fc.record({ after: between(0, 40_000), server: fc.nat(2), action: change }),
   { maxLength: 4 },
 );
-const reloads = fc
-  .tuple(some(12_500, 17_000, 25_000), wait)
-  .map(([after, wait]) =>
-    Array<Step>(Math.floor(125_000 / after)).fill({
-      after,
-      server: 0,
-      action: { do: 'reload', ms: 0, wait },
-    }),
-  );
+const reloads = fc.tuple(some(12_500, 17_000, 25_000), wait).map(([after, wait]) =>
+  Array<Step>(Math.floor(125_000 / after)).fill({
+    after,
+    server: 0,
+    action: { do: 'reload', ms: 0, wait },
+  }),
+);
 
 /** The first run needs many attempts, with pauses of several ttls, while the fleet changes. */
 const ofLongRetries = fc.record({
