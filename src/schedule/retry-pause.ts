@@ -71,9 +71,9 @@ export class RetryPause {
     while (!signal.aborted && !(await hasBegun().catch(() => false)));
   }
 
-  /** 0 if the store cannot tell, or if it has missed this failure and gives the age of an earlier one. */
+  /** 0 if the store fails or cannot tell, or if it has missed this failure and gives the age of an earlier one. */
   async #ageInStore(): Promise<number> {
-    const age = await ageOfLastFailure(this.#plan);
+    const age = await ageOfLastFailure(this.#plan).catch(() => Infinity);
     // The margins allow for a store that rounds, and for a clock that is behind.
     const oldest = this.failure
       ? clock.monotonic() - this.failure.at - tolerance

@@ -17,6 +17,7 @@ import {
   outcomes,
   runs,
   server,
+  shared,
   until,
   working,
 } from './fleet.js';
@@ -121,4 +122,24 @@ test('without `attempts`, a job that stops each of its processes is given up aft
   }
   assert.equal(attempts.length, 20);
   assert.match(errors.join(), /given up .* attempt 20 was stopped/);
+});
+
+test('a retry comes although the time of the failure cannot be read', async () => {
+  await reloadUntil(4 * minute, options);
+  const store = connect();
+  const acquire: LockStore['acquire'] = (name, ...rest) =>
+    name === lastRecord('import', 'failure')
+      ? hanging().then(failing)
+      : store.acquire(name, ...rest);
+  server(undefined, { ...options, store: { ...store, acquire } });
+  await until(20 * minute);
+  assert.deepEqual(minutes(), [0, 14]);
+});
+
+test('a failure is recorded although a reader holds its record just then', async () => {
+  const record = lastRecord('import', 'failure');
+  await shared.memory.acquire(record, 'reader', 1_500);
+  server(failing);
+  await until(minute);
+  assert.equal(await shared.memory.extend(record, 'done', 1), true);
 });
