@@ -28,13 +28,19 @@ export class RetryPause {
     this.#records = records;
   }
 
+  /** Within how many milliseconds a server must get the lock, if its retry is to begin before the next run is due. */
+  get timeToBegin(): number {
+    return this.#records.slot.end - this.#plan.terms.ttl - clock.wall();
+  }
+
   /**
    * Notes that an attempt has just failed here, and returns for how many milliseconds this server must pause.
    *
    * @param timeLeft for how long this server may still ask for the lock.
    */
   afterOwn(attempt: number, pause: number, timeLeft: number): number {
-    const delay = Math.max(0, Math.min(this.#headStart, (timeLeft - pause) / 2));
+    const spare = Math.min(timeLeft, this.timeToBegin) - pause;
+    const delay = Math.max(0, Math.min(this.#headStart, spare / 2));
     this.failure = { attempt, at: clock.monotonic() + delay };
     return pause + delay;
   }

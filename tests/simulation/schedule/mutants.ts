@@ -233,7 +233,7 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'the server that has failed asks for the lock first',
     file: 'schedule/retry-pause.ts',
-    text: 'Math.min(this.#headStart, (timeLeft - pause) / 2)',
+    text: 'Math.min(this.#headStart, spare / 2)',
     replacement: '0',
   },
   {

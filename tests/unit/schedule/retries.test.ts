@@ -143,3 +143,17 @@ test('a failure is recorded although a reader holds its record just then', async
   await until(minute);
   assert.equal(await shared.memory.extend(record, 'done', 1), true);
 });
+
+for (const [title, retryDelay, starts] of [
+  ['just fits begins before the next run', '29s', [0, 59_500]],
+  ['no longer fits does not delay the next run', '45s', [0, 60_000]],
+] as const) {
+  test(`a retry that ${title}`, async () => {
+    server(failing, { pattern: '1m', attempts: 2, retryDelay });
+    await until(80_000);
+    assert.deepEqual(
+      runs.slice(0, 2).map(({ start }) => start - (start % 10)),
+      starts,
+    );
+  });
+}
