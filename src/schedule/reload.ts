@@ -31,6 +31,8 @@ export function isHandedOn({ store, name }: Plan, time: number): boolean {
 export interface KnownFailure {
   readonly attempt: number;
   readonly at: number;
+  /** Whether this attempt or an earlier one of the run has failed on this server. */
+  readonly hasFailedHere: boolean;
 }
 
 /** By store, and by the same keys. */

@@ -2,9 +2,10 @@
  * When the pause before a retry ends on this server. It counts from the failure, so that all servers agree, however late
  * they came. The fault may be that of one server, so they ask for the lock in this order:
  *
- * 1. those that were waiting for the lock when the attempt failed
- * 2. those that came later, one of which may be the server that failed, after a restart
- * 3. the one that failed
+ * 1. those that have followed the run, and have not failed
+ * 2. those that have failed in an earlier attempt
+ * 3. those that came after the last failure, one of which may be the server that failed, after a restart
+ * 4. the one that has failed last
  */
 import { clock } from '../base/clock.js';
 import { sleepUnlessAborted } from '../waiting/sleep.js';
@@ -41,17 +42,20 @@ export class RetryPause {
   afterOwn(attempt: number, pause: number, timeLeft: number): number {
     const spare = Math.min(timeLeft, this.timeToBegin) - pause;
     const delay = Math.max(0, Math.min(this.#headStart, spare / 2));
-    this.failure = { attempt, at: clock.monotonic() + delay };
+    this.failure = { attempt, at: clock.monotonic() + delay, hasFailedHere: true };
     return pause + delay;
   }
 
   /** How many milliseconds are left of the pause after the attempt with this number. */
   async rest(attempt: number, pause: number): Promise<number> {
     if (pause === 0) return 0;
-    this.failure ??= failureHandedOn(this.#plan, this.#records.slot.time);
+    this.failure ??= this.#inherit(pause);
     if (this.failure?.attempt !== attempt) {
       const age = pause > tolerance ? await this.#ageInStore() : 0;
-      this.failure = { attempt, at: clock.monotonic() - Math.max(0, age - this.#headStart / 2) };
+      const hasFailedHere = this.failure?.hasFailedHere ?? false;
+      const ofNewcomer = this.failure ? 0 : Math.min(age, this.#headStart / 2);
+      const delay = hasFailedHere ? this.#headStart / 4 : ofNewcomer;
+      this.failure = { attempt, at: clock.monotonic() - age + delay, hasFailedHere };
     }
     return Math.floor(this.failure.at + pause - clock.monotonic());
   }
@@ -77,6 +81,14 @@ export class RetryPause {
     while (!signal.aborted && !(await hasBegun().catch(() => false)));
   }
 
+  /** If all servers reload after the pause has ended, the others need their head start again. */
+  #inherit(pause: number): KnownFailure | undefined {
+    const failure = failureHandedOn(this.#plan, this.#records.slot.time);
+    if (!failure?.hasFailedHere) return failure;
+    const delay = Math.min(this.#headStart, this.timeToBegin / 2);
+    return { ...failure, at: Math.max(failure.at, clock.monotonic() + delay - pause) };
+  }
+
   /** 0 if the store fails or cannot tell, or if it has missed this failure and gives the age of an earlier one. */
   async #ageInStore(): Promise<number> {
     const age = await ageOfLastFailure(this.#plan).catch(() => Infinity);
@@ -84,7 +96,7 @@ export class RetryPause {
     const oldest = this.failure
       ? clock.monotonic() - this.failure.at - tolerance
       : clock.wall() - this.#records.slot.time + this.#plan.terms.ttl;
-    return age <= oldest ? age : 0;
+    return age <= oldest ? Math.max(0, age) : 0;
   }
 
   get #headStart(): number {

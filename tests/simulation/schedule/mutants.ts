@@ -221,8 +221,8 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'a process that starts begins the pause before a retry again',
     file: 'schedule/retry-pause.ts',
-    text: 'return age <= oldest ? age : 0;',
-    replacement: 'return 0;',
+    text: 'age <= oldest',
+    replacement: 'false',
   },
   {
     name: 'a reload forgets the time of the failure',

@@ -157,3 +157,21 @@ for (const [title, retryDelay, starts] of [
     );
   });
 }
+
+test('two broken servers each try at most once before a healthy one', async () => {
+  for (const body of [failing, failing, undefined]) server(body, options);
+  await until(hour - 1);
+  assert.deepEqual(outcomes, ['failed', 'failed', 'ran', 'done', 'done']);
+});
+
+test('the server that has failed also goes last if all reload just before the retry', async () => {
+  const starts = [failing, undefined].map((body) =>
+    server.bind(null, body, { ...options, store: connect() }),
+  );
+  const jobs = starts.map((start) => start());
+  await until(10 * minute + 15_000);
+  await clock.passing(Promise.all(jobs.map((job) => job.stop())));
+  for (const start of starts) start();
+  await until(12 * minute);
+  assert.deepEqual(outcomes.slice(-2), ['ran', 'done']);
+});
