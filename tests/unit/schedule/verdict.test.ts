@@ -20,8 +20,10 @@ interface Facts {
 const rows: Record<string, (facts: Facts) => boolean> = {
   'The last attempt failed, the job has no `attempts`, and this server made that attempt or came later.':
     (run) => run.hasFailed && !run.hasLimit && (run.part === 'tried' || run.cameLater),
-  'The last attempt failed, this server came later, and no attempt is left, or it came over a ttl after the time ran out.':
-    (run) => run.hasFailed && run.cameLater && (run.isExhausted || (run.isOver && !run.cameInTime)),
+  'The last attempt failed, this server came later, and no attempt is left.': (run) =>
+    run.hasFailed && run.cameLater && run.isExhausted,
+  'The last attempt failed, this server came later, and the time had run out more than a ttl before it came.':
+    (run) => run.hasFailed && run.cameLater && run.isOver && !run.cameInTime,
   'No attempt is left.': (run) => run.isExhausted,
   'It never began, this server came later, and the job had succeeded before.': (run) =>
     run.count === 0 && run.part === 'expecting',
