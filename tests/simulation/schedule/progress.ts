@@ -138,7 +138,14 @@ function startOfPause(
   generation: Generation,
 ): number {
   const { options, store } = history.script;
+  const learnsAt = Math.max(since, generation.start);
   const isInStore =
+    !history.had(
+      outages,
+      learnsAt,
+      afterCalm(history, run, learnsAt, options.ttl),
+      generation.member,
+    ) &&
     store.knowsLife &&
     history.skew < options.ttl &&
     !history.had([...outages, 'kill'], since - 2 * store.timeout, since + store.timeout) &&

@@ -171,6 +171,25 @@ const ofLongRetries = fc.record({
   steps: fc.oneof(changes, changes, reloads),
 });
 
+/** A server joins during the pause before a retry. The machine of that retry is then lost. */
+const ofNewcomers = fc.record({
+  ...oneJob(ofProcesses, some(0)),
+  timetable: some(everyMinute),
+  options: fc.record({ ttl: some(3_000), attempts: sometimes(3, 5), retryDelay: some(25_000) }),
+  clocks: some([0], [0, 0]),
+  bodies: fc.tuple(
+    some<Body>({ ms: 300, end: 'throws', onAbort: 'throws' }),
+    interrupted(some<Action>({ do: 'lose machine', ms: 0 })),
+  ),
+  steps: fc.tuple(
+    fc.record({
+      after: between(firstDue, 30_000),
+      server: some(0),
+      action: fc.oneof(join, ofProcesses),
+    }),
+  ),
+});
+
 /** The store fails while a body runs or ends, and other servers stand by. */
 const ofTakeovers = fc.record({
   ...oneJob(ofStore, some(0)),
@@ -243,6 +262,7 @@ export const ofFleet: fc.Arbitrary<FleetScript> = fc.oneof(
   { weight: 4, arbitrary: fc.record(oneJob(ofAll, fc.oneof(nearlyRight, between(-4_000, 4_000)))) },
   { weight: 3, arbitrary: ofRetries },
   { weight: 3, arbitrary: ofLongRetries },
+  { weight: 1, arbitrary: ofNewcomers },
   { weight: 3, arbitrary: ofTakeovers },
   { weight: 1, arbitrary: ofBacklog },
 );
