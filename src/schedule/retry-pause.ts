@@ -40,8 +40,7 @@ export class RetryPause {
    * @param timeLeft for how long this server may still ask for the lock.
    */
   afterOwn(attempt: number, pause: number, timeLeft: number): number {
-    const spare = Math.min(timeLeft, this.timeToBegin) - pause;
-    const delay = Math.max(0, Math.min(this.#headStart, spare / 2));
+    const delay = Math.max(0, Math.min(this.#headStartAfter(pause), (timeLeft - pause) / 2));
     this.failure = { attempt, at: clock.monotonic() + delay, hasFailedHere: true };
     return pause + delay;
   }
@@ -85,7 +84,7 @@ export class RetryPause {
   #inherit(pause: number): KnownFailure | undefined {
     const failure = failureHandedOn(this.#plan, this.#records.slot.time);
     if (!failure?.hasFailedHere) return failure;
-    const delay = Math.min(this.#headStart, this.timeToBegin / 2);
+    const delay = Math.min(this.#headStartAfter(0), pause);
     return { ...failure, at: Math.max(failure.at, clock.monotonic() + delay - pause) };
   }
 
@@ -97,6 +96,12 @@ export class RetryPause {
       ? clock.monotonic() - this.failure.at - tolerance
       : clock.wall() - this.#records.slot.time + this.#plan.terms.ttl;
     return age <= oldest ? Math.max(0, age) : 0;
+  }
+
+  /** The head start of the others must not cost a retry that would just fit. */
+  #headStartAfter(pause: number): number {
+    const spare = this.timeToBegin - pause;
+    return spare > 0 ? Math.min(this.#headStart, spare / 2) : this.#headStart;
   }
 
   get #headStart(): number {

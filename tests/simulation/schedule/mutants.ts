@@ -233,7 +233,7 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'the server that has failed asks for the lock first',
     file: 'schedule/retry-pause.ts',
-    text: 'Math.min(this.#headStart, spare / 2)',
+    text: 'this.#headStartAfter(pause)',
     replacement: '0',
   },
   {

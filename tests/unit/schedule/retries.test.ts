@@ -144,19 +144,29 @@ test('a failure is recorded although a reader holds its record just then', async
   assert.equal(await shared.memory.extend(record, 'done', 1), true);
 });
 
-for (const [title, retryDelay, starts] of [
-  ['just fits begins before the next run', '29s', [0, 59_500]],
-  ['no longer fits does not delay the next run', '45s', [0, 60_000]],
-] as const) {
-  test(`a retry that ${title}`, async () => {
-    server(failing, { pattern: '1m', attempts: 2, retryDelay });
-    await until(80_000);
-    assert.deepEqual(
-      runs.slice(0, 2).map(({ start }) => start - (start % 10)),
-      starts,
-    );
+test('a retry that just fits begins before the next run', async () => {
+  server(failing, { pattern: '1m', attempts: 2, retryDelay: '29s' });
+  await until(minute - 1);
+  assert.deepEqual(attempts, [1, 2]);
+});
+
+test('a retry that reloads keep interrupting does not cost the next run', async () => {
+  await reloadUntil(64 * minute, {
+    ...options,
+    pattern: '0,58 5 * * *',
+    ttl: '5m',
+    store: connect(),
   });
-}
+  assert.deepEqual(minutes(), [0, 58]);
+});
+
+test('if a broken server fails too late for a retry, a healthy one gets the next run', async () => {
+  const given = { pattern: '1m', attempts: 3 };
+  server((lease) => working(35_000)(lease).then(failing), given);
+  server(undefined, given);
+  await until(90_000);
+  assert.ok(events.includes('05:01 ran'), events.join());
+});
 
 test('two broken servers each try at most once before a healthy one', async () => {
   for (const body of [failing, failing, undefined]) server(body, options);
