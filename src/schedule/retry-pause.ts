@@ -52,7 +52,8 @@ export class RetryPause {
     if (this.failure?.attempt !== attempt) {
       const age = pause > tolerance ? await this.#ageInStore() : 0;
       const hasFailedHere = this.failure?.hasFailedHere ?? false;
-      const ofNewcomer = this.failure ? 0 : Math.min(age, this.#headStart / 2);
+      // Servers that poll learn of their first failure one after the other, and keep that order.
+      const ofNewcomer = this.failure ? 0 : Math.min(age, this.#headStart) / 2;
       const delay = hasFailedHere ? this.#headStart / 4 : ofNewcomer;
       this.failure = { attempt, at: clock.monotonic() - age + delay, hasFailedHere };
     }
