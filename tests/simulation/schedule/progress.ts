@@ -119,11 +119,13 @@ function checkNextAttempt(history: History, stage: Stage): void {
   }
 }
 
-function mayBegin({ script }: History, { run, ending }: Stage, generation: Generation): boolean {
-  const { attempts, catchUp } = script.options;
+function mayBegin(history: History, { run, ending }: Stage, generation: Generation): boolean {
+  const { attempts, catchUp, ttl } = history.script.options;
   const lateness = generation.startWall - run.wall;
   const cameLater = lateness >= (catchUp ?? 0);
-  if (cameLater && (ending === undefined || catchUp === 0)) return false;
+  // It leaves a run that has not begun after a ttl, unless a server holds the lock for its pause of another ttl.
+  const mayHaveLeft = history.recordedAt(run, 1, 'began') > generation.start + 2 * ttl;
+  if (cameLater && (ending === undefined || mayHaveLeft || catchUp === 0)) return false;
   if (attempts !== undefined) return true;
   return (
     !hasReported(run, generation.member, 'failed', generation.start) &&

@@ -32,6 +32,21 @@ const deadly: Body = {
 
 export const fleetRegressions: readonly { title: string; script: FleetScript }[] = [
   {
+    title: 'a new process leaves a run that has not begun if it looks between two holders',
+    script: {
+      ...fleet,
+      seed: 1821660356,
+      options: { ttl: 3_000, attempts: 5, retryDelay: 25_000 },
+      store: { ...fleet.store, ordered: false, knowsLife: false, latency: 2 },
+      clocks: [0, 0],
+      bodies: [
+        { ms: 300, end: 'throws', onAbort: 'throws' },
+        { ...deadly, fault: { early: 400, action: { do: 'lose machine', ms: 0 } } },
+      ],
+      steps: [{ after: 5_000, server: 0, action: { do: 'kill', ms: 0 } }],
+    },
+  },
+  {
     title:
       'the rejection of a run by hand after maxHold is its report, even if the process is killed later',
     script: {
