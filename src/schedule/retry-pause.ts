@@ -54,7 +54,7 @@ export class RetryPause {
       const hasFailedHere = this.failure?.hasFailedHere ?? false;
       // Servers that poll learn of their first failure one after the other, and keep that order.
       const ofNewcomer = this.failure ? 0 : Math.min(age, this.#headStart) / 2;
-      const delay = hasFailedHere ? this.#headStart / 4 : ofNewcomer;
+      const delay = hasFailedHere ? this.#headStart / 8 : ofNewcomer;
       this.failure = { attempt, at: clock.monotonic() - age + delay, hasFailedHere };
     }
     return Math.floor(this.failure.at + pause - clock.monotonic());

@@ -174,6 +174,21 @@ test('two broken servers each try at most once before a healthy one', async () =
   assert.deepEqual(outcomes, ['failed', 'failed', 'ran', 'done', 'done']);
 });
 
+test('a server that has failed earlier goes before a broken one that restarts in half a second', async () => {
+  server(async () => runs.length === 1 && failing(), options);
+  const broken = server(failing, options);
+  for (let time = 10 * minute + 30_000; runs.length < 2; time += 10) await until(time);
+  await clock.passing(broken.stop());
+  await until(Number(runs[1]?.start) + 500);
+  server(failing, options);
+  await until(hour - 1);
+  assert.deepEqual(outcomes.filter((each) => each !== 'stopped').slice(0, 3), [
+    'failed',
+    'failed',
+    'ran',
+  ]);
+});
+
 test('the server that has failed also goes last if all reload just before the retry', async () => {
   const starts = [failing, undefined].map((body) =>
     server.bind(null, body, { ...options, store: connect() }),
