@@ -109,7 +109,12 @@ function checkNextAttempt(history: History, stage: Stage): void {
       ending === 'failed' || isOwn
         ? startOfPause(history, stage, generation) + retryPause(history, count)
         : stage.since;
-    const by = afterCalm(history, run, Math.max(ready, start), takeoverTime(history, count));
+    // A job waits for its own body, even after it has lost the lease.
+    const ends = run.attempts
+      .filter((each) => each.generation === generation && each.number < count)
+      .map((each) => endOf(history, each));
+    const from = Math.max(ready, start, ...ends);
+    const by = afterCalm(history, run, from, takeoverTime(history, count));
     const details = `${named(run)}: ${member.process.name} could have begun attempt ${count + 1} by ${by}`;
     must(
       began <= by || by >= Math.min(end, servedUntil(generation), history.world.now),
@@ -120,16 +125,30 @@ function checkNextAttempt(history: History, stage: Stage): void {
 }
 
 function mayBegin(history: History, { run, ending }: Stage, generation: Generation): boolean {
-  const { attempts, catchUp, ttl } = history.script.options;
+  const { attempts, catchUp } = history.script.options;
   const lateness = generation.startWall - run.wall;
   const cameLater = lateness >= (catchUp ?? 0);
-  // It leaves a run that has not begun after a ttl, unless a server holds the lock for its pause of another ttl.
-  const mayHaveLeft = history.recordedAt(run, 1, 'began') > generation.start + 2 * ttl;
-  if (cameLater && (ending === undefined || mayHaveLeft || catchUp === 0)) return false;
+  if (cameLater && (ending === undefined || catchUp === 0)) return false;
+  if (mayHaveLeft(history, run, generation)) return false;
   if (attempts !== undefined) return true;
   return (
     !hasReported(run, generation.member, 'failed', generation.start) &&
     !(cameLater && ending === 'failed')
+  );
+}
+
+/** A job that came later leaves a run that has not begun, or has failed without `attempts`, if its lock is free after a ttl. */
+export function mayHaveLeft(history: History, run: Run, generation: Generation): boolean {
+  const { attempts, catchUp = 0, ttl } = history.script.options;
+  if (generation.startWall - run.wall < catchUp) return false;
+  if (run.attempts.some((each) => each.generation === generation && !each.isByHand)) return false;
+  // A late attempt follows a pause of one ttl with the lock, unless it is made by hand.
+  if (history.recordedAt(run, 1, 'began') > generation.start + 2 * ttl) return true;
+  return run.attempts.some(
+    ({ isByHand, number, start }) =>
+      isByHand &&
+      start > generation.start + ttl &&
+      (number === 1 || (!attempts && history.recordedAt(run, number - 1, 'failed') < start)),
   );
 }
 

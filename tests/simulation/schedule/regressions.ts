@@ -32,6 +32,21 @@ const deadly: Body = {
 
 export const fleetRegressions: readonly { title: string; script: FleetScript }[] = [
   {
+    title: 'a server does not retry while its own body hangs, even if the lease is lost',
+    script: {
+      ...fleet,
+      seed: 1918126033,
+      timetable: { pattern: '30s', interval: 30_000 },
+      store: { ...fleet.store, ordered: false, knowsLife: false, latency: 2 },
+      clocks: [0, 1],
+      bodies: [
+        { ms: 0, end: 'hangs', onAbort: 'ignores' },
+        { ms: 0, end: 'throws', onAbort: 'throws' },
+      ],
+      steps: [{ after: 5_010, server: 1, action: { do: 'partition', ms: 2_954 } }],
+    },
+  },
+  {
     title: 'a new process leaves a run that has not begun if it looks between two holders',
     script: {
       ...fleet,

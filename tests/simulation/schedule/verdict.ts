@@ -15,7 +15,7 @@ import {
   retryPause,
   servedUntil,
 } from './history.js';
-import { checkProgress, checkStops } from './progress.js';
+import { checkProgress, checkStops, mayHaveLeft } from './progress.js';
 import { firstDue } from './script.js';
 
 /** @param calmAt when the last fault has ended. A later run may still be in progress. */
@@ -87,7 +87,11 @@ function checkTakeover(history: History, run: Run): void {
   const to = from + needed;
   if (to > run.due + timetable.interval) return;
   const able = history.generations.find(
-    (each) => each.start <= from && servedUntil(each) > to && mayBegin(history, run, each, to),
+    (each) =>
+      each.start <= from &&
+      servedUntil(each) > to &&
+      mayBegin(history, run, each, to) &&
+      !mayHaveLeft(history, run, each),
   )?.member;
   must(!able, 'an unfinished run is taken over', `${named(run)}, not by ${able?.process.name}`);
 }
@@ -175,6 +179,8 @@ function checkPause(history: History, run: Run): void {
   );
   // With `catchUp`, the fleet is busy with the run before.
   if (run.due !== firstDue || isDisturbed || options.catchUp) return;
+  // A server whose clock is behind may be checking the lock for the previous run.
+  if (history.skew > 1_000) return;
   const start = run.attempts[0]?.start ?? Infinity;
   const isPunctual = start < run.due - Math.max(...clocks) + options.ttl;
   must(isPunctual, 'a punctual run gets no pause, even behind a backlog', named(run));
