@@ -52,9 +52,11 @@ export class RetryPause {
     if (this.failure?.attempt !== attempt) {
       const age = pause > tolerance ? await this.#ageInStore() : 0;
       const hasFailedHere = this.failure?.hasFailedHere ?? false;
+      const afterEarlierFailure = this.#headStart / 4;
       // Servers that poll learn of their first failure one after the other, and keep that order.
-      const ofNewcomer = this.failure ? 0 : Math.min(age, this.#headStart) / 2;
-      const delay = hasFailedHere ? this.#headStart / 8 : ofNewcomer;
+      const longest = afterEarlierFailure + Math.min(age, this.#headStart) / 4;
+      const ofNewcomer = this.failure ? 0 : Math.min(age, longest);
+      const delay = hasFailedHere ? afterEarlierFailure : ofNewcomer;
       this.failure = { attempt, at: clock.monotonic() - age + delay, hasFailedHere };
     }
     return Math.floor(this.failure.at + pause - clock.monotonic());

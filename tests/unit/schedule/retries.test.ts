@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { LockStore } from '../../../src/index.js';
 import { lastRecord } from '../../../src/schedule/format.js';
+import { sleepUnlessAborted } from '../../../src/waiting/sleep.js';
 import {
   attempts,
   clock,
@@ -174,10 +175,29 @@ test('two broken servers each try at most once before a healthy one', async () =
   assert.deepEqual(outcomes, ['failed', 'failed', 'ran', 'done', 'done']);
 });
 
+test('a healthy server that is 100 ms from the store goes before two broken ones', async () => {
+  const near = connect();
+  const travel = () => sleepUnlessAborted(100);
+  const store: LockStore = {
+    ...near,
+    acquire: (...request) => travel().then(() => near.acquire(...request)),
+    extend: (...request) => travel().then(() => near.extend(...request)),
+    release: (...request) => travel().then(() => near.release(...request)),
+  };
+  server(failing, options);
+  server(failing, options);
+  server(undefined, { ...options, store });
+  await until(hour - 1);
+  assert.deepEqual([...outcomes].sort(), ['done', 'done', 'failed', 'failed', 'ran']);
+});
+
 test('a server that has failed earlier goes before a broken one that restarts in half a second', async () => {
   server(async () => runs.length === 1 && failing(), options);
   const broken = server(failing, options);
-  for (let time = 10 * minute + 30_000; runs.length < 2; time += 10) await until(time);
+  for (let time = 10 * minute + 30_000; runs.length < 2; time += 10) {
+    assert.ok(time < 11 * minute, 'the second attempt has not begun');
+    await until(time);
+  }
   await clock.passing(broken.stop());
   await until(Number(runs[1]?.start) + 500);
   server(failing, options);
