@@ -32,7 +32,7 @@ const deadly: Body = {
 
 export const fleetRegressions: readonly { title: string; script: FleetScript }[] = [
   {
-    title: 'a server does not retry while its own body hangs, even if the lease is lost',
+    title: 'no retry is expected of a server whose own body hangs after the lease is lost',
     script: {
       ...fleet,
       seed: 1918126033,
@@ -47,7 +47,7 @@ export const fleetRegressions: readonly { title: string; script: FleetScript }[]
     },
   },
   {
-    title: 'a new process leaves a run that has not begun if it looks between two holders',
+    title: 'a new process may leave a run that has not begun if it looks between two holders',
     script: {
       ...fleet,
       seed: 1821660356,

@@ -180,7 +180,7 @@ function checkPause(history: History, run: Run): void {
   // With `catchUp`, the fleet is busy with the run before.
   if (run.due !== firstDue || isDisturbed || options.catchUp) return;
   // A server whose clock is behind may be checking the lock for the previous run.
-  if (history.skew > 1_000) return;
+  if (Math.max(...clocks) - Math.min(...clocks) > 1_000) return;
   const start = run.attempts[0]?.start ?? Infinity;
   const isPunctual = start < run.due - Math.max(...clocks) + options.ttl;
   must(isPunctual, 'a punctual run gets no pause, even behind a backlog', named(run));
