@@ -78,6 +78,11 @@ export class Command {
     if (!this.#tree?.notPermitted.size) await this.ended;
   }
 
+  /** Waits for all that the command has started: see {@link ProcessTree.drain}. */
+  async drain(signal: NodeJS.Signals, onWait: (pids: number[]) => void): Promise<void> {
+    await this.#tree?.drain(signal, onWait);
+  }
+
   #isRunning(): boolean {
     return this.#process.exitCode === null && this.#process.signalCode === null;
   }

@@ -11,7 +11,7 @@ import { pause } from '../../base/clock.js';
 import { within } from '../../base/time-limit.js';
 
 /** How long the sender may take to signal all processes of the group, in milliseconds. */
-const groupDelay = 50;
+export const groupDelay = 50;
 /** The probe answers in less than a millisecond, unless it was suspended. */
 const answerLimit = 2_000;
 

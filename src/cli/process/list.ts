@@ -1,6 +1,7 @@
 /** Lists the processes of this machine. */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { constants } from 'node:os';
 
 export interface Process {
   readonly pid: number;
@@ -40,6 +41,12 @@ export function groupOf(pid: number): string | undefined {
   if (process.platform === 'linux') return fieldsOf(read(`/proc/${pid}/stat`))[2];
   const { stdout } = spawnSync('ps', ['-o', 'pgid=', '-p', `${pid}`], { encoding: 'utf8' });
   return stdout?.trim() || undefined;
+}
+
+/** Whether a process ignores a signal, as one under `nohup` ignores SIGHUP. False on systems other than Linux. */
+export function ignores(pid: number, signal: NodeJS.Signals): boolean {
+  const ignored = Number(fieldsOf(read(`/proc/${pid}/stat`))[30]);
+  return (ignored & (1 << (constants.signals[signal] - 1))) !== 0;
 }
 
 /** The program's name stands in parentheses and may contain any character, so the fields are read from behind it. */

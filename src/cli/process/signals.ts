@@ -34,6 +34,8 @@ const isProfiled = /--(cpu-)?prof\b/.test(
   [...process.execArgv, process.env.NODE_OPTIONS].join(' '),
 );
 
+const isStop = (signal: NodeJS.Signals) => signal === 'SIGTERM' || signal === 'SIGINT';
+
 /** A signal came before the command was started. */
 export class Interrupted extends Error {
   constructor(readonly signal: NodeJS.Signals) {
@@ -62,8 +64,13 @@ export class Signals extends EventEmitter<{ signal: [NodeJS.Signals] }> {
     return this.#isStopped || this.interruption.aborted;
   }
 
+  /** Resolves the next time that dlock is told to end. */
+  nextStop(): Promise<void> {
+    return new Promise((resolve) => this.on('signal', (signal) => isStop(signal) && resolve()));
+  }
+
   #receive(signal: NodeJS.Signals): void {
-    this.#isStopped ||= signal === 'SIGTERM' || signal === 'SIGINT';
+    this.#isStopped ||= isStop(signal);
     if (!this.emit('signal', signal)) this.#interruption.abort(new Interrupted(signal));
   }
 }

@@ -1,12 +1,13 @@
 /** Supervises the command while it runs: forwards signals to it, and stops it before its lease ends. */
 import { randomUUID } from 'node:crypto';
+import { pause } from '../../base/clock.js';
 import type { Lease, Leases } from '../../index.js';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';
 import { durationOf } from '../output/duration.js';
 import type { Reporter } from '../output/reporter.js';
 import { Command } from './command.js';
-import { GroupSignalProbe } from './group-signal.js';
+import { GroupSignalProbe, groupDelay } from './group-signal.js';
 import { guard, type StopReason } from './guard.js';
 import type { Signals } from './signals.js';
 import { Watchdog } from './watchdog.js';
@@ -35,7 +36,7 @@ export async function supervise(
   const probe = new GroupSignalProbe();
   try {
     const command = new Command(settings, fence, mark);
-    const forwarded = forwardSignals(signals, command, probe, reporter);
+    const routeOf = forwardSignals(signals, command, probe, reporter);
     const stop = () => {
       const timeLeft = guarded.grace();
       watchdog.setDeadline(timeLeft, timeLeft);
@@ -54,10 +55,20 @@ export async function supervise(
       await stop();
       return status;
     }
-    reporter.tell('detail', `the command ended with ${first.status}`);
-    // A shell dies of the signal, and does not pass it on. Its child would go on working without the lock.
-    if (signals.isStopped && forwarded.has(first.status)) await stop();
-    return first.status;
+    const { status } = first;
+    reporter.tell('detail', `the command ended with ${status}`);
+    if (typeof status === 'number') return status;
+    // A shell dies of a signal, and does not pass it on. Its child would go on working without the lock.
+    const route = await routeOf(status);
+    if (route === 'group') {
+      const drained = command.drain(status, (pids) =>
+        reporter.tell('info', `keeping the lock until process ${pids.join(', ')} has ended`),
+      );
+      const danger = await Promise.race([drained, signals.nextStop(), guarded.danger]);
+      if (danger) reportDanger(danger, settings, reporter);
+    }
+    if (route) await stop();
+    return status;
   } finally {
     guarded.cancel();
     watchdog.end();
@@ -65,26 +76,38 @@ export async function supervise(
   }
 }
 
-/** Passes each signal on to the command, unless the command got it too. Returns the growing set of these signals. */
+/** How a signal has reached the command: with the whole group, or through dlock. */
+type Route = 'group' | 'forwarded';
+
+/**
+ * Passes each signal on to the command, unless the command got it too. Returns a function that tells the route of a
+ * signal, or undefined if dlock has not received it.
+ */
 function forwardSignals(
   signals: Signals,
   command: Command,
   probe: GroupSignalProbe,
   reporter: Reporter,
-): ReadonlySet<ExitStatus> {
-  const forwarded = new Set<NodeJS.Signals>();
-  signals.on('signal', async (signal) => {
+): (signal: NodeJS.Signals) => Promise<Route | undefined> {
+  const routes = new Map<NodeJS.Signals, Promise<Route | undefined>>();
+  const forward = async (signal: NodeJS.Signals) => {
+    const earlier = routes.get(signal);
     const groupGotIt = await probe.received(signal);
-    if (groupGotIt === undefined) return;
+    if (groupGotIt === undefined) return earlier;
     if (groupGotIt && !command.hasLeftGroup()) {
       reporter.tell('detail', `${signal} reached the command too`);
-      return;
+      return 'group';
     }
     reporter.tell('detail', `passing ${signal} on to the command`);
-    forwarded.add(signal);
     command.signal(signal);
-  });
-  return forwarded;
+    return 'forwarded';
+  };
+  signals.on('signal', (signal) => routes.set(signal, forward(signal)));
+  return async (signal) => {
+    // The command may have got the signal first.
+    if (!routes.has(signal)) await pause(groupDelay);
+    return routes.get(signal);
+  };
 }
 
 /** Reports why the command is being stopped, and returns the exit code for that. */

@@ -6,7 +6,15 @@
  */
 import { type Moment, now, pause } from '../../base/clock.js';
 import { growingPauses } from '../../base/pauses.js';
-import { listProcesses, type Process, parentsFirst, readProcessEnv, startOf } from './list.js';
+import {
+  groupOf,
+  ignores,
+  listProcesses,
+  type Process,
+  parentsFirst,
+  readProcessEnv,
+  startOf,
+} from './list.js';
 
 /** The variable that holds the marks: one for each dlock around a process, the outermost first. */
 export const markVariable = 'DLOCK_RUN';
@@ -64,6 +72,30 @@ export class ProcessTree {
   }
 
   /**
+   * Waits until all processes have ended, after `signal` was sent to dlock's group. Those that got it may be cleaning
+   * up, which a second signal would cut short. The others get SIGTERM, once they have no parent that could stop them.
+   *
+   * @param onWait gets the remaining pids, if it takes long.
+   */
+  async drain(signal: NodeJS.Signals, onWait: (pids: number[]) => void): Promise<void> {
+    const group = groupOf(process.pid);
+    const orphans = new Set<number>();
+    let pids: number[] = [];
+    const signalOrphans = (running: readonly Process[]) => {
+      pids = running.map(({ pid }) => pid);
+      for (const { pid, parent } of running) {
+        if (pids.includes(parent) || orphans.has(pid)) continue;
+        orphans.add(pid);
+        if (groupOf(pid) !== group || ignores(pid, signal)) this.#signal(pid, 'SIGTERM');
+        this.#signal(pid, 'SIGCONT');
+      }
+    };
+    if (await this.#haveEnded(now() + reapTime, signalOrphans)) return;
+    onWait(pids);
+    await this.#haveEnded(Infinity, signalOrphans);
+  }
+
+  /**
    * Lists the processes repeatedly, since those without a signal yet may start new ones. Stops at `end`: on a busy
    * machine, each list takes long, and processes that ignore SIGTERM can go on starting others.
    */
@@ -89,13 +121,14 @@ export class ProcessTree {
   }
 
   /** Polls until all processes have ended, or until `end`. Calls `retry` before each pause. */
-  async #haveEnded(end: Moment, retry = () => {}): Promise<boolean> {
+  async #haveEnded(end: Moment, retry = (_running: readonly Process[]) => {}): Promise<boolean> {
     const pauses = growingPauses(5, 100);
     for (let start = now(); start < end; start = now()) {
-      if (this.#list().length === 0) return true;
+      const running = this.#list();
+      if (running.length === 0) return true;
       // If listing takes long, because the machine is busy or has many processes, poll less often.
       const ms = Math.max(pauses.next().value, 4 * (now() - start));
-      retry();
+      retry(running);
       await pause(Math.min(ms, end - now()));
     }
     return false;

@@ -193,18 +193,23 @@ describe('signals to dlock alone', { concurrency: 3, skip: needsLinux }, () => {
     assert.ok(!alive(command));
   });
 
-  test('if SIGTERM ends a shell, its children end before the lock is released', async () => {
-    const store = fileStore();
-    const { script, ready, survivors } = stubbornScript();
-    const shell = ['sh', '-c', 'sh -c "$1"; echo finished', 'sh', script];
-    const started = dlock(['--grace', '200ms', 'job', '--', ...shell], { store, stdio: 'ignore' });
-    await ready();
-    const next = dlock(['--wait', '1m', 'job', '--', ...survivors], { store });
-    started.kill('SIGTERM');
-    assert.equal((await started).signal, 'SIGTERM');
-    const { exitCode, stdout } = await next;
-    assert.deepEqual([exitCode, stdout], [0, '']);
-  });
+  for (const signal of ['SIGTERM', 'SIGHUP'] as const) {
+    test(`if ${signal} ends a shell, its children end before the lock is released`, async () => {
+      const store = fileStore();
+      const { script, ready, survivors } = stubbornScript();
+      const shell = ['sh', '-c', 'sh -c "$1"; echo finished', 'sh', script];
+      const started = dlock(['--grace', '200ms', 'job', '--', ...shell], {
+        store,
+        stdio: 'ignore',
+      });
+      await ready();
+      const next = dlock(['--wait', '1m', 'job', '--', ...survivors], { store });
+      started.kill(signal);
+      assert.equal((await started).signal, signal);
+      const { exitCode, stdout } = await next;
+      assert.deepEqual([exitCode, stdout], [0, '']);
+    });
+  }
 
   test('profiling dlock sends no signals to the command', async () => {
     const options = ['--cpu-prof', '--cpu-prof-dir', fresh('profiles')];

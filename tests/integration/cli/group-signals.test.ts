@@ -1,0 +1,91 @@
+/** A signal to dlock's whole process group ends a script, but not yet the script's worker. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { execa } from 'execa';
+import { startOf } from '../../../src/cli/process/list.js';
+import { eventually } from '../../../src/testing/fixture.js';
+import {
+  blockingScript,
+  cli,
+  dlock,
+  fileStore,
+  fresh,
+  lines,
+  needsLinux,
+} from '../../support/command.js';
+
+/** Runs `script`, in which `$WORKER` is a program for sh. The worker logs its signals, and goes on until `finish`. */
+async function start(script: string, ...options: string[]) {
+  const [store, log] = [fileStore(), fresh('log')];
+  const { script: block, finish } = blockingScript();
+  const traps = ['TERM', 'INT', 'HUP', 'USR1'].map(
+    (name) => `trap 'echo ${name} >> ${log}' ${name}`,
+  );
+  const WORKER = ['exec >&- 2>&-', ...traps, `echo $$ >> ${log}`, block].join('; ');
+  const args = [cli, '--grace', '100ms', ...options, 'job', '--', 'sh', '-c', `${script}; true`];
+  const env = { DLOCK_STORE: store, WORKER };
+  const ended = execa(process.execPath, args, { env, detached: true, reject: false });
+  let stderr = '';
+  ended.stderr.on('data', (data) => (stderr += data));
+  await eventually('the worker runs', async () => (await lines(log)).length > 0, 60_000);
+  const worker = Number((await lines(log))[0]);
+  return {
+    store,
+    worker,
+    ended,
+    finish,
+    signal: (signal: NodeJS.Signals) => process.kill(-Number(ended.pid), signal),
+    waits: () => eventually('dlock waits', () => stderr.includes('keeping the lock'), 60_000),
+    received: async () => (await lines(log)).slice(1),
+    next: async () => (await dlock(['job', '--', 'true'], { store })).exitCode,
+  };
+}
+
+describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
+  for (const [script, signal, received] of [
+    ['sh -c "$WORKER"', 'SIGTERM', /^TERM$/],
+    ['sh -c "$WORKER"', 'SIGUSR1', /^USR1$/],
+    // timeout signals its child, and then its group.
+    ['timeout 1h sh -c "$WORKER"', 'SIGTERM', /^TERM(,TERM)?$/],
+    ['setsid sh -c "$WORKER"', 'SIGHUP', /^TERM$/],
+    // A process in the background ignores SIGINT.
+    ['sh -c "$WORKER" & wait', 'SIGINT', /^TERM$/],
+  ] as const) {
+    test(`${signal}, ${script}: the worker is told, and cleans up under the lock`, async () => {
+      const run = await start(script);
+      run.signal(signal);
+      await run.waits();
+      assert.equal(await run.next(), 75);
+      await run.finish();
+      assert.equal((await run.ended).signal, signal);
+      assert.match(`${await run.received()}`, received);
+      assert.equal(await run.next(), 0);
+    });
+  }
+
+  test('a second one kills a worker that does not end', async () => {
+    const run = await start('sh -c "$WORKER"');
+    run.signal('SIGTERM');
+    await run.waits();
+    run.signal('SIGINT');
+    assert.equal((await run.ended).signal, 'SIGTERM');
+    assert.ok(!startOf(run.worker));
+  });
+
+  test('the worker is killed if the lock is lost meanwhile', async () => {
+    const run = await start('sh -c "$WORKER"', '--ttl', '12s');
+    run.signal('SIGTERM');
+    await run.waits();
+    await dlock(['--break', 'job'], { store: run.store });
+    assert.match((await run.ended).stderr, /is lost.*stopping the command/);
+    assert.ok(!startOf(run.worker));
+  });
+
+  test('a daemon runs on if its script handles the signal, and ends by itself', async () => {
+    const run = await start('trap true TERM; setsid sh -c "$WORKER" & wait');
+    run.signal('SIGTERM');
+    assert.equal((await run.ended).exitCode, 0);
+    assert.ok(startOf(run.worker));
+    await run.finish();
+  });
+});
