@@ -7,6 +7,7 @@ import type { Settings } from './arguments.js';
 import { type ExitStatus, exitCodes } from './exit-status.js';
 import { CommandFailed, reportFailure } from './failure.js';
 import { addToHistory } from './history.js';
+import { spellingWarning } from './inspect/spelling.js';
 import { type Outcome, runUnderLocks } from './locks.js';
 import { durationOf } from './output/duration.js';
 import type { Messages } from './output/messages.js';
@@ -72,11 +73,12 @@ async function runWithStore(
     hasSucceeded = true;
   };
 
-  reporter.ownersOf = async (name) => {
+  const holdersOf = async (name: string) => {
     // A deployment may have removed the file since dlock started.
     const inspection = await import('./inspect/inspector.js').catch(() => undefined);
-    return store && inspection?.ownersOf(store, named.prefix, name);
+    return store && inspection ? inspection.holdersOf(store, named.prefix, name) : [];
   };
+  reporter.holdersOf = holdersOf;
   const retry = new StoreRetry(settings.wait, interruption, (error) => reporter.storeAway(error));
   const attempt = async (signal: AbortSignal) => {
     store ??= await unlessAborted(signal, named.open());
@@ -117,6 +119,13 @@ async function runWithStore(
   if (store && lease && isReleased && settings.period !== undefined) {
     if (result === exitCodes.success) await addToHistory(store, settings.name, 'success', reporter);
     else if (!signals.isStopped) await addToHistory(store, settings.name, 'failure', reporter);
+  }
+  // This comes last, since a proxy may close the connection when it gets a read that it does not know.
+  const hasRun = lease !== undefined || result === exitCodes.success;
+  if (isSettled && hasRun && !signals.isStopped && settings.period !== undefined) {
+    const exists = async (record: string) => (await holdersOf(record)).length > 0;
+    const warning = await spellingWarning(settings.name, settings.period, exists);
+    if (warning) reporter.tell('error', `warning: ${warning}`);
   }
   if (isSettled) await sayGoodbye(store);
   return result;

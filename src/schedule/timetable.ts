@@ -1,4 +1,5 @@
 /** When the runs of a schedule are due. Times are milliseconds since the epoch. */
+import { periodAt } from './format.js';
 
 export interface Timetable {
   /** The pattern with its zone, or the interval. It is stored, so its form must never change. */
@@ -19,6 +20,5 @@ export interface Slot {
 }
 
 export function slotAt(timetable: Timetable, time: number): Slot {
-  const period = new Date(time).toISOString().replace('.000', '');
-  return { time, end: timetable.after(time), period };
+  return { time, end: timetable.after(time), period: periodAt(time) };
 }

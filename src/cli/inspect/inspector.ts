@@ -10,7 +10,7 @@ import { inspectMysql } from '../../stores/mysql/inspect.js';
 import { inspectPostgres } from '../../stores/postgres/inspect.js';
 import { inspectQuorum } from '../../stores/quorum/inspect.js';
 import { type CommandClient, inspectRedis } from '../../stores/redis/inspect.js';
-import { defaultPrefix, type Inspector } from '../../stores/shared/inspect.js';
+import { defaultPrefix, type Inspector, type LockStatus } from '../../stores/shared/inspect.js';
 
 type Store = Pick<LoadedStore, 'connect'>;
 
@@ -40,17 +40,16 @@ export async function inspectorOf(store: Store, prefix = defaultPrefix): Promise
   }
 }
 
-/** How long a run that was refused waits to learn the holder, in milliseconds. */
+/** How long a run waits for a read that only serves a message, in milliseconds. */
 const lookUpTime = 1_000;
 
-/** Resolves to the first owners of a lock, for a message; to an empty text if they are unknown. Never rejects. */
-export async function ownersOf(
+/** Resolves to the holders of a lock; to none if the store does not tell them in time. Never rejects. */
+export async function holdersOf(
   store: Store,
   prefix: string | undefined,
   name: string,
-): Promise<string> {
+): Promise<LockStatus['holders']> {
   const status = inspectorOf(store, prefix).then((inspector) => inspector.read(name));
   const { holders } = await within(lookUpTime, 'no answer', status).catch(() => ({ holders: [] }));
-  const owners = [...new Set(holders.flatMap(({ owner }) => owner ?? []))];
-  return owners.slice(0, 3).join(', ') + (owners.length > 3 ? ', ...' : '');
+  return holders;
 }

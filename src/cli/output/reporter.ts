@@ -3,6 +3,7 @@ import { reasonOf } from '../../base/errors.js';
 import { lockNamed } from '../../base/names.js';
 import { type LeaseEvent, StoreError, subscribe } from '../../index.js';
 import { withRemedy } from '../../open/advice.js';
+import type { LockStatus } from '../../stores/shared/inspect.js';
 import type { Settings } from '../arguments.js';
 import { durationOf } from './duration.js';
 import type { Level, Messages } from './messages.js';
@@ -21,8 +22,8 @@ export class Reporter {
   #trouble: string | undefined;
   /** The lock that was refused last. */
   #refused: string;
-  /** Set by the run. Resolves to the owners of a lock, if the store knows them. */
-  ownersOf: (name: string) => Promise<string | undefined> = async () => undefined;
+  /** Set by the run. Resolves to the holders of a lock, if the store tells them. */
+  holdersOf: (name: string) => Promise<LockStatus['holders']> = async () => [];
 
   constructor(settings: Settings, messages: Messages) {
     this.#settings = settings;
@@ -67,8 +68,10 @@ export class Reporter {
 
   /** Resolves to the holder of the lock that was refused last, in brackets after a space; empty if it is unknown. */
   async holder(): Promise<string> {
-    const owners = this.#settings.verbosity !== 'quiet' && (await this.ownersOf(this.#refused));
-    return owners ? ` (${owners})` : '';
+    const holders = this.#settings.verbosity === 'quiet' ? [] : await this.holdersOf(this.#refused);
+    const owners = [...new Set(holders.flatMap(({ owner }) => owner ?? []))];
+    const first = owners.slice(0, 3).join(', ') + (owners.length > 3 ? ', ...' : '');
+    return first && ` (${first})`;
   }
 
   /** Writes a message about the lock `name`. */
