@@ -53,6 +53,14 @@ export function useClock(replacement: Clock = systemClock): void {
   ahead = Infinity;
 }
 
+/** Whether a test runner has faked the global timers, while Dlock still uses the real ones. */
+export function ignoresFakeTimers(): boolean {
+  const current = globalThis.setTimeout;
+  // Tracers and jsdom replace this function, too. Jest, Vitest and Sinon give theirs a clock, and node:test has this name.
+  const isFake = 'clock' in current || current.name.endsWith('#createTimer');
+  return isFake && clock === systemClock && current !== setTimeout;
+}
+
 /** A point in the time of leases, as {@link now} returns it. */
 export type Moment = number;
 

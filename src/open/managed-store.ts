@@ -66,6 +66,10 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     return (this.#connector.connection?.store ?? this.#driver.template).maxAttemptsInFlight;
   }
 
+  get dlockInMemory(): boolean {
+    return 'dlockInMemory' in this.#driver.template;
+  }
+
   get connected(): boolean | undefined {
     const { connection } = this.#connector;
     const isOpen = connection && !this.#isClosed && !connection.pool?.isOffline;

@@ -2,7 +2,7 @@
  * Notices the usual mistakes in a schedule. A schedule that can run gets a warning and keeps its times, since other
  * servers may still use them. The warnings about a pattern name no job, so that a thousand tenants cause only one.
  */
-import { clock, idlePause } from '../base/clock.js';
+import { clock, idlePause, ignoresFakeTimers } from '../base/clock.js';
 import { shown } from '../base/shown.js';
 import { warnOnce } from '../base/warnings.js';
 import type { Timetable } from './timetable.js';
@@ -93,6 +93,12 @@ export function ttlWarning(timetable: Timetable, ttl: number, time: number): str
   const interval = Math.min(second - first, timetable.after(second) - second);
   if (ttl <= interval / 2) return undefined;
   return `The ttl of ${ttl} ms is too long for ${shown(timetable.id)}, whose runs are ${interval} ms apart: after a slow answer or a failure, a server pauses for one ttl and skips runs. Set ttl to at most ${interval / 2}`;
+}
+
+/** With a real server, a test may fake timers for its own purposes, and Dlock must not follow them. */
+export function timersWarning(store: object): string | undefined {
+  if (!ignoresFakeTimers() || Reflect.get(store, 'dlockInMemory') !== true) return undefined;
+  return 'The timers are faked, but Dlock uses the real ones, so advancing them runs no job. Call followFakeTimers() from dlock-js before schedule';
 }
 
 interface ActiveJob {

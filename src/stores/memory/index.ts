@@ -40,6 +40,11 @@ export class MemoryStore implements LockStore {
     this.timeout = timeout;
   }
 
+  /** @internal Tells `schedule` that this store could follow fake timers. */
+  get dlockInMemory(): boolean {
+    return true;
+  }
+
   acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {
     return this.acquireShared(name, token, ttl, 1, patience);
   }
