@@ -5,7 +5,7 @@ type Answers = Readonly<Record<string, string>>;
 
 const lockOptions: Answers = {
   wait: 'wait timeout acquireTimeout lock_timeout retries retryCount retryDelay backoff attempts acquireAttemptsLimit',
-  ttl: 'duration lockTimeout stale',
+  ttl: 'duration lockDuration lockTimeout stale',
   limit: 'limit concurrency shared',
 };
 
@@ -29,8 +29,9 @@ const remedies: Answers = {
   'If the store has a prefix, set it with the store\'s option "prefix"': 'keyPrefix',
   'If a file has several names, name the lock by its real path': 'realpath',
   'Pass the name as the second argument of schedule or acquire': 'name',
-  'Leave it out: schedule runs a job on one server, and never twice at the same time':
+  'Leave it out: schedule runs a job on one server, and a run waits for the lock of the previous one':
     'noOverlap waitForCompletion distributed',
+  'To run a job right away, call job.run()': 'runOnInit immediately',
   'Count the runs yourself, and call job.stop()': 'maxExecutions',
   'To delay a run, wait at the beginning of its body': 'maxRandomDelay',
   'To start a job later, call schedule later': 'initialDelay',

@@ -31,8 +31,11 @@ export function checkLength(subject: string, text: string): void {
 export function checkName(name: unknown): asserts name is string {
   const isText = typeof name === 'string' && name !== '' && name.isWellFormed();
   if (!isText) {
+    const hint = Array.isArray(name)
+      ? '. To take several locks, call acquireAll(store, names)'
+      : '';
     throw new TypeError(
-      `The name of a lock must be a non-empty, well-formed string, not ${shown(name)}`,
+      `The name of a lock must be a non-empty, well-formed string, not ${shown(name)}${hint}`,
     );
   }
   if (name.startsWith('\0')) {

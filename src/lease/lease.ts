@@ -304,3 +304,14 @@ export class HeldLease implements Lease {
     }
   }
 }
+
+// redlock passes a signal where Dlock passes a lease, so its `signal.aborted` would always be undefined. This is no
+// getter, since Jest and loggers read all the getters that they find.
+Object.setPrototypeOf(HeldLease.prototype, new Proxy({}, { get: refuseAborted }));
+
+function refuseAborted(base: object, key: PropertyKey, lease: unknown): unknown {
+  if (key !== 'aborted') return Reflect.get(base, key, lease);
+  throw new TypeError(
+    'This is a lease, not an AbortSignal, so it has no "aborted". Write ({ signal }) => in place of (signal) =>, or read lease.signal.aborted',
+  );
+}

@@ -93,7 +93,7 @@ function unknownScheme(text: string): UsageError {
   const [, beginning] = /^([\w+.-]{1,40}:)\/\//.exec(text) ?? [];
   const found = beginning === undefined ? 'it has no scheme' : `it begins with ${shown(beginning)}`;
   return new UsageError(
-    `the URL of the store must begin with ${names.join(', ')} or, for a directory, file:///; ${found}`,
+    `the URL of the store must begin with ${names.join(', ')} or, for a directory, file:/// (openStore also takes memory:); ${found}`,
   );
 }
 

@@ -1,9 +1,9 @@
-/** The refusal of a guessed option names the right one. */
+/** Code that was written for another library gets an error that says what to write instead. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { readArguments } from '../../../src/cli/arguments.js';
-import { acquire, tryAcquire } from '../../../src/index.js';
+import { acquire, locked, tryAcquire } from '../../../src/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 
@@ -14,7 +14,7 @@ const scheduleWith = (options: object) => schedule(store, 'a', '@daily', () => {
 test('a lock names the option that was meant', async () => {
   const meanings = {
     wait: 'retries timeout acquireTimeout retryCount retryDelay backoff',
-    ttl: 'duration lockTimeout stale',
+    ttl: 'duration lockDuration lockTimeout stale',
     limit: 'concurrency',
     maxHold: 'maxhold',
   };
@@ -34,12 +34,41 @@ test('a job names the option that was meant, and calls itself a job', () => {
     tz: 'timeZone',
     timezone: 'timeZone',
     lockTimeout: 'ttl',
+    lockDuration: 'ttl',
   };
   for (const [guess, meant] of Object.entries(meanings)) {
     const advice = new RegExp(`Unknown option "${guess}" of job "a".* Did you mean "${meant}"\\?$`);
     assert.throws(() => scheduleWith(guessed(guess)), advice);
   }
   assert.throws(() => scheduleWith({ maxHold: 0 }), /^RangeError: maxHold of job "a"/);
+});
+
+test('a job that should run at once refers to job.run', () => {
+  for (const guess of ['runOnInit', 'immediately']) {
+    assert.throws(() => scheduleWith(guessed(guess)), /call job\.run\(\)\.$/);
+  }
+});
+
+test('an array of names refers to acquireAll', async () => {
+  await assert.rejects(acquire(store, ['a'] as never, 5_000 as never), /not an array.* acquireAll/);
+  await assert.rejects(acquire(store, ''), /well-formed string, not ""$/);
+});
+
+test('a body that takes its lease for a signal fails with the remedy, and frees the lock', async () => {
+  // @ts-expect-error The types do not offer this member.
+  const outcome = locked(store, 'a', (signal) => signal.aborted);
+  await assert.rejects(outcome, /^TypeError: .* Write \(\{ signal \}\) =>/);
+  const corrected = await locked(store, 'a', ({ signal }) => signal.aborted);
+  assert.deepEqual(corrected, { ran: true, value: false });
+});
+
+test('a tool that reads all members of a lease, as Jest does, does not find "aborted"', async () => {
+  await using lease = await acquire(store, 'a');
+  for (let each: object | null = lease; each; each = Object.getPrototypeOf(each)) {
+    for (const key of Reflect.ownKeys(each)) assert.doesNotThrow(() => Reflect.get(lease, key));
+  }
+  assert.equal('aborted' in lease, false);
+  assert.deepEqual([{ ...lease }, `${lease}`], [{}, '[object Object]']);
 });
 
 test('a function that cannot wait, and a store, refer to acquire', async () => {

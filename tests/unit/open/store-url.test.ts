@@ -247,7 +247,7 @@ describe('invalid URLs are rejected without showing a password', () => {
     ['valkey://host?db=secret', /cannot honour db/],
     [
       'cassandra://user:secret@host',
-      /must begin with redis:.*postgres:.*mysql:.*mongodb:.*etcd:.* file:.*begins with "cassandra:"$/,
+      /must begin with redis:.*postgres:.*mysql:.*mongodb:.*etcd:.* file:.* memory:.*begins with "cassandra:"$/,
     ],
     // libpq accepts several hosts, but pg only one.
     [
