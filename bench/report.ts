@@ -20,7 +20,7 @@ export interface Run {
 export function report(run: Run): string {
   const parts = [
     '# Results of the bench',
-    'Written by `npm run bench`; do not edit. Each measure is a file in [measures](measures). The lock libraries are in [contestants](contestants), and the schedulers in [jobs](jobs/schedulers.ts).',
+    'Written by `npm run bench`; do not edit. In a checkout, each measure is a file in `bench/measures`. The lock libraries are in `bench/contestants`, and the schedulers in `bench/jobs`.',
     'The measures run one after another, and so do their contestants, unless the text above a table says otherwise. Clients, servers and proxies share one machine.',
     conditions(run),
     settings(),

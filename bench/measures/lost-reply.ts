@@ -12,10 +12,10 @@ import { able } from '../contestants/index.js';
 import { number, type Table } from '../table.js';
 import { Worker } from '../workers.js';
 import { type Bench, failed, type Measure } from './measure.js';
+import { freshName } from './waiters.js';
 
 const life = 10_000;
 const patience = 2 * life;
-const name = 'lost-reply';
 
 /** What the worker tells: how the call ended. */
 interface Outcome {
@@ -25,7 +25,7 @@ interface Outcome {
 }
 
 export const measure: Measure = {
-  tasks: { warmUp: (session: Session) => session.cycle('warm-up'), take },
+  tasks: { warmUp: (session: Session, name: string) => session.cycle(name), take },
   async run(bench) {
     const { able: here, unable } = able('processes');
     const onWire = here.filter(({ server }) => server === 'redis' || server === 'memcached');
@@ -37,7 +37,7 @@ export const measure: Measure = {
     );
     const table: Table = {
       title: `ttl ${life / 1_000} s`,
-      text: `The lock is free, a proxy forwards the request, swallows the reply and cuts the connection. An orphan: the lock is taken in the server, and nobody holds it; it ends when it is gone or its owner learns of it. All wait for the lock as in the measures before. The contestants run side by side, and a whole run of the bench goes on with the next measure meanwhile.`,
+      text: `The lock is free, a proxy forwards the request, swallows the reply and cuts the connection. An orphan: the lock is taken in the server, and nobody holds it; it ends when it is gone or its owner learns of it. All wait for the lock as in the measures before. The contestants run side by side, each on a lock of its own, and a whole run of the bench goes on with the next measure meanwhile.`,
       columns: ['the caller gets', 'after, ms', 'orphan, ms'],
       rows: [...rows, ...unable.map(({ contestant, reason }) => ({ contestant, cells: [reason] }))],
     };
@@ -50,11 +50,12 @@ async function lose(contestant: Contestant, { addresses }: Bench): Promise<strin
   const proxy = await startFaultyProxy(addresses[server], { redis: resp, memcached }[server]);
   const through = { ...addresses, [server]: proxy.ports[0] };
   const worker = await Worker.start('lost-reply', contestant, through);
-  const watch = await watchKey(contestant, addresses);
+  const name = freshName();
+  const watch = await watchKey(contestant, name, addresses);
   try {
-    await worker.ask('warmUp');
+    await worker.ask('warmUp', freshName());
     const lost = proxy.dropReply((words) => words.some((word) => word.includes(name)));
-    const call = worker.ask<Outcome>('take').catch(died);
+    const call = worker.ask<Outcome>('take', name).catch(died);
     const early = await Promise.race([lost, call]);
     if (early) throw new Error(early.error ?? 'granted, though the reply was lost');
     const cut = performance.now();
@@ -79,7 +80,7 @@ function died(error: Error): Outcome {
 }
 
 /** Reads, past the proxy, who holds the lock and until when; undefined if nobody. */
-async function watchKey(contestant: Contestant, { redis, memcached }: Addresses) {
+async function watchKey(contestant: Contestant, name: string, { redis, memcached }: Addresses) {
   const key = contestant.key(name);
   if (contestant.server === 'redis') {
     const client = await openNodeRedis(redis);
@@ -94,7 +95,7 @@ async function watchKey(contestant: Contestant, { redis, memcached }: Addresses)
   return { read, end: () => client.shutdown() };
 }
 
-async function take(session: Session): Promise<Outcome> {
+async function take(session: Session, name: string): Promise<Outcome> {
   const start = performance.now();
   const elapsed = () => performance.now() - start;
   try {

@@ -30,7 +30,8 @@ export const measure: Measure = {
     const jobs = Array.from({ length: 1_000 }, (_, index) =>
       schedule(store, `job ${index}`, inHalfAnHour, () => {}),
     );
-    // At its start, each schedule looks for a run to resume.
+    // At its start, each schedule looks for a run to resume, and looks again after a ttl.
+    await sleep(store.ttl);
     for (let seen = -1; seen < proxy.commands; await sleep(store.timeout)) seen = proxy.commands;
     await settled(store);
 
