@@ -82,6 +82,8 @@ async function endsOf(here: readonly Contestant[], { redis, memcached }: Address
   for (const contestant of here.toSorted((a, b) => a.server.localeCompare(b.server))) {
     const key = contestant.key(lockOf(contestant));
     if (contestant.server === 'redis') {
+      // A renewal between this reading and the freeze would move the expiry, and the holder would seem to be told late.
+      await client.clientPause(frozen, 'WRITE');
       const end = await client.pExpireTime(key);
       ends.set(contestant, end > 0 ? end : undefined);
     } else {
