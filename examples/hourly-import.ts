@@ -9,7 +9,13 @@ import { schedule } from 'dlock-js/schedule';
 
 async function main(pattern = '0 * * * *'): Promise<void> {
   const store = await openStore(process.env.DLOCK_STORE);
-  const job = schedule(store, 'import', pattern, ({ signal }, { time }) => runImport(time, signal));
+  const job = schedule(
+    store,
+    'import',
+    pattern,
+    ({ signal }, { time }) => runImport(time, signal),
+    { maxHold: '10m' },
+  );
 
   // A deployment lets a running import finish. If that takes over 25 seconds, it is aborted, and another server, or this
   // one after its restart, does the run again. Keep the wait below the time that your platform allows before SIGKILL.

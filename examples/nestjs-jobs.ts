@@ -1,15 +1,6 @@
 /**
- * Dlock in NestJS. Add `DlockModule` to the `imports` of a module, and its services can inject two things.
- *
- * `Jobs` runs a job on one of your instances. Use it in place of `@Cron`:
- *
- *     onApplicationBootstrap() {
- *       this.jobs.add('import', '0 * * * *', ({ signal }) => this.importOrders(signal));
- *     }
- *
- * `LOCK_STORE` is the store, for `locked` and the other functions:
- *
- *     constructor(@Inject(LOCK_STORE) private readonly store: LockStore) {}
+ * Dlock in NestJS. Add `DlockModule` to the `imports` of a module, and its services can inject two things: `Jobs` runs
+ * a job on one of your instances, and `LOCK_STORE` is the store. docs/frameworks.md#nestjs shows such a service.
  *
  * Call `app.enableShutdownHooks()`. On SIGTERM, a running job then gets 25 seconds to finish. After that, its signal
  * aborts, and another instance does the run.

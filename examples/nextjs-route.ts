@@ -1,34 +1,23 @@
 /**
- * A Next.js route handler, `app/api/report/route.ts`, that rebuilds a report on one server at a time. The store and its
- * client are kept on `globalThis`, because the development server reloads this file after each change. Otherwise, each
- * reload would open another connection.
+ * A Next.js route handler, `app/api/report/route.ts`, that rebuilds a report on one server at a time. The store is kept on
+ * `globalThis`, so that other routes, `instrumentation.js` and each reload of this file use the same one.
  */
 import { locked } from 'dlock-js';
-import { RedisStore } from 'dlock-js/redis';
-import { createClient } from 'redis';
+import { type OpenedStore, openStore } from 'dlock-js/open';
 
 // Dlock needs TCP or files, which the edge runtime does not have.
 export const runtime = 'nodejs';
 
-function openLocks() {
-  const client = createClient({ url: process.env.REDIS_URL ?? 'redis://127.0.0.1:6379' });
-  client.on('error', console.error);
-  // No need to wait: the client queues commands until it is connected.
-  client.connect().catch(console.error);
-  return { client, store: new RedisStore(client) };
-}
+const kept = globalThis as typeof globalThis & { lockStore?: Promise<OpenedStore> };
 
-// Keeps the store as well as the client: waiting callers share a queue and a connection only within one store.
-const kept = globalThis as typeof globalThis & { locks?: ReturnType<typeof openLocks> };
-
-/** Connects at the first request, because `next build` also loads this file, perhaps without access to Redis. */
-function locks() {
-  kept.locks ??= openLocks();
-  return kept.locks;
+/** Opens the store at the first request, because `next build` also loads this file, perhaps without `DLOCK_STORE`. */
+function lockStore(): Promise<OpenedStore> {
+  kept.lockStore ??= openStore(process.env.DLOCK_STORE);
+  return kept.lockStore;
 }
 
 export async function POST(request: Request): Promise<Response> {
-  const outcome = await locked(locks().store, 'report', ({ signal }) =>
+  const outcome = await locked(await lockStore(), 'report', ({ signal }) =>
     // `request.signal` aborts when the client disconnects.
     buildReport(AbortSignal.any([signal, request.signal])),
   );

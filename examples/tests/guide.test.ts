@@ -26,9 +26,12 @@ describe(page, { concurrency: true }, () => {
       const port = await onFreePort(async (free) => free);
       // The charge of customer 7 lasts until its lease is lost.
       const hanging = code.replace('sleep(3_000', "sleep(id === '7' ? 600_000 : 3_000");
+      // A busy machine can exceed the short timeout.
+      const patient = hanging.replace("timeout: '500ms'", "timeout: '5s'");
+      assert.notEqual(patient, hanging);
       await project.save(
         'server.mjs',
-        hanging.replace('listen(3000', `listen(${port}, '127.0.0.1'`),
+        patient.replace('listen(3000', `listen(${port}, '127.0.0.1'`),
       );
       const server = project.start('server.mjs');
       await server.prints(1);

@@ -6,6 +6,7 @@ import { Inject, Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { type LockStore, tryAcquire } from 'dlock-js';
 import { eventually } from '../../src/testing/fixture.js';
+import { Project, shown } from '../../tests/integration/docs/reader.js';
 import { DlockModule, Jobs, LOCK_STORE } from '../nestjs-jobs.js';
 import { ownDirectory } from './two-stores.js';
 
@@ -51,4 +52,25 @@ test('services of two instances exclude each other through the injected store', 
   assert.equal(await tryAcquire(second.get(Orders).store, 'order 7'), null);
   await lease.release();
   await Promise.all([first.close(), second.close()]);
+});
+
+test('the service of docs/frameworks.md takes its lock, and runs its job', async () => {
+  using project = new Project({ DLOCK_STORE: 'memory:' }, 'examples');
+  const service = `${shown('docs/frameworks.md', 'ts')[0]}`
+    .replace("'./", "'../../")
+    .replace('0 * * * *', '* * * * * *');
+  const main = `
+    import { Module } from '@nestjs/common';
+    import { NestFactory } from '@nestjs/core';
+    import { DlockModule } from '../../nestjs-jobs.js';
+    @Module({ imports: [DlockModule], providers: [OrdersService] })
+    class AppModule {}
+    const app = await NestFactory.createApplicationContext(AppModule, { logger: false });
+    process.once('SIGTERM', () => app.close());
+    await app.get(OrdersService).ship('7');`;
+  await project.save('main.mjs', service + main);
+  const app = project.start('main.mjs');
+  await app.prints(2);
+  assert.deepEqual(app.printed().split('\n', 2).sort(), ['importing', 'shipping']);
+  await app.ends('SIGTERM');
 });

@@ -74,8 +74,8 @@ describe('the server that handles the orders of a customer one at a time', {
 
 test('a route handler keeps its connection when its file is reloaded', async () => {
   await using server = await startRedis();
-  const before = process.env.REDIS_URL;
-  process.env.REDIS_URL = server.url;
+  const before = process.env.DLOCK_STORE;
+  process.env.DLOCK_STORE = server.url;
   const own = createClient({ url: server.url });
   own.on('error', () => {});
   await own.connect();
@@ -100,10 +100,10 @@ test('a route handler keeps its connection when its file is reloaded', async () 
     assert.ok(lease);
     assert.equal((await post(4)).status, 409);
   } finally {
-    const { locks } = globalThis as { locks?: { client: { destroy(): void } } };
-    locks?.client.destroy();
+    const { lockStore } = globalThis as { lockStore?: Promise<{ close(): Promise<void> }> };
+    await (await lockStore)?.close();
     own.destroy();
-    if (before === undefined) delete process.env.REDIS_URL;
-    else process.env.REDIS_URL = before;
+    if (before === undefined) delete process.env.DLOCK_STORE;
+    else process.env.DLOCK_STORE = before;
   }
 });

@@ -1,5 +1,6 @@
 /** `openStore` and `schedule` in a new project that has only one client. */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { build } from 'esbuild';
@@ -26,6 +27,9 @@ const programs = {
     (async () => { ${job} })();`,
 };
 
+const page = await readFile(join(consumer.installed, 'docs/installing.md'), 'utf8');
+const [, banner = ''] = /--banner:js="(.*)"/.exec(page) ?? [];
+
 async function assertRuns(file: string): Promise<void> {
   await using server = await startRedis();
   const run = (DLOCK_STORE: string) =>
@@ -40,14 +44,14 @@ for (const [name, code] of Object.entries(programs)) {
     const source = join(consumer.folder, name);
     await assertRuns(source);
     const isEsm = name.endsWith('.mjs');
-    // The CommonJS bundle contains the client, so it runs without node_modules.
-    const outfile = join(isEsm ? consumer.folder : temporaryDirectory(), `bundled-${name}`);
+    // The bundle contains the client, so it runs without node_modules.
+    const outfile = join(temporaryDirectory(), `bundled-${name}`);
     const { warnings } = await build({
       entryPoints: [source],
       outfile,
       bundle: true,
       platform: 'node',
-      ...(isEsm && { format: 'esm', external: ['redis'] }),
+      ...(isEsm && { format: 'esm', banner: { js: banner } }),
     });
     assert.deepEqual(warnings, []);
     await assertRuns(outfile);

@@ -1,6 +1,6 @@
 /**
- * Follows the README and the guide, and checks that their programs and commands print what the pages show. The page with
- * Express is in examples/tests/guide.test.ts, since only the examples have that package.
+ * Follows the README and the guide, and checks that their programs and commands print what the pages show. Those with
+ * Express and NestJS are in examples/tests, since only the examples have these packages.
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
@@ -25,8 +25,17 @@ const jobs = services.filter(({ code }) => code.includes('schedule('));
 
 test('each program that runs until it is stopped has a test', () => {
   const others = services.filter((service) => !jobs.includes(service));
-  const tested = ['docs/leading.md', 'docs/requests.md'];
+  const tested = ['docs/frameworks.md', 'docs/leading.md', 'docs/requests.md'];
   assert.deepEqual(others.map(({ title }) => title.split(':')[0]).sort(), tested);
+});
+
+test('each job program has the times and the shutdown that "Going live" asks for', () => {
+  assert.ok(jobs.length >= 4);
+  for (const { title, code } of jobs) {
+    const seconds = (option: string) => new RegExp(`${option}: '(\\d+)s'`).exec(code)?.[1];
+    assert.ok(Number(seconds('timeout') ?? 5) <= Number(seconds('ttl') ?? 30) / 3, title);
+    assert.match(code, /maxHold: .*job\.stop\(.*store\.close\(.*SIGTERM.*SIGINT/s, title);
+  }
 });
 
 test('the README begins with await using, in at most 14 lines and without a server', () => {

@@ -18,8 +18,10 @@ interface Facts {
 }
 
 const rows: Record<string, (facts: Facts) => boolean> = {
-  'The last attempt failed, the job has no `attempts`, and this server made that attempt or came later.':
-    (run) => run.hasFailed && !run.hasLimit && (run.part === 'tried' || run.cameLater),
+  'The job has no `attempts`, and the last attempt failed on this server.': (run) =>
+    run.hasFailed && !run.hasLimit && run.part === 'tried',
+  'The last attempt failed, this server came later, and the job has no `attempts`.': (run) =>
+    run.hasFailed && run.cameLater && !run.hasLimit,
   'The last attempt failed, this server came later, and no attempt is left.': (run) =>
     run.hasFailed && run.cameLater && run.isExhausted,
   'The last attempt failed, this server came later, and the time had run out more than a ttl before it came.':
