@@ -60,6 +60,7 @@ export class Command {
   /** Sends a signal to the command, but not to the processes that it started. */
   signal(signal: NodeJS.Signals): void {
     if (this.pid === undefined || !this.#isRunning()) return;
+    this.#tree?.remember();
     try {
       process.kill(this.pid, signal);
     } catch {

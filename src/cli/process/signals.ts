@@ -65,8 +65,10 @@ export class Signals extends EventEmitter<{ signal: [NodeJS.Signals] }> {
   }
 
   /** Resolves the next time that dlock is told to end. */
-  nextStop(): Promise<void> {
-    return new Promise((resolve) => this.on('signal', (signal) => isStop(signal) && resolve()));
+  nextStop(): Promise<NodeJS.Signals> {
+    return new Promise((resolve) =>
+      this.on('signal', (signal) => isStop(signal) && resolve(signal)),
+    );
   }
 
   #receive(signal: NodeJS.Signals): void {

@@ -64,7 +64,7 @@ export async function supervise(
       const drained = command.drain(status, (pids) =>
         reporter.tell('info', `keeping the lock until process ${pids.join(', ')} has ended`),
       );
-      const danger = await Promise.race([drained, signals.nextStop(), guarded.danger]);
+      const danger = await Promise.race([drained, untilUrged(signals, routeOf), guarded.danger]);
       if (danger) reportDanger(danger, settings, reporter);
     }
     if (route) await stop();
@@ -79,16 +79,16 @@ export async function supervise(
 /** How a signal has reached the command: with the whole group, or through dlock. */
 type Route = 'group' | 'forwarded';
 
-/**
- * Passes each signal on to the command, unless the command got it too. Returns a function that tells the route of a
- * signal, or undefined if dlock has not received it.
- */
+/** Resolves to undefined if dlock has not received the signal. */
+type RouteOf = (signal: NodeJS.Signals) => Promise<Route | undefined>;
+
+/** Passes each signal on to the command, unless the command got it too. */
 function forwardSignals(
   signals: Signals,
   command: Command,
   probe: GroupSignalProbe,
   reporter: Reporter,
-): (signal: NodeJS.Signals) => Promise<Route | undefined> {
+): RouteOf {
   const routes = new Map<NodeJS.Signals, Promise<Route | undefined>>();
   const forward = async (signal: NodeJS.Signals) => {
     const earlier = routes.get(signal);
@@ -108,6 +108,12 @@ function forwardSignals(
     if (!routes.has(signal)) await pause(groupDelay);
     return routes.get(signal);
   };
+}
+
+/** Resolves when dlock is told to end for the second time, or is told so without the rest of its group. */
+async function untilUrged(signals: Signals, routeOf: RouteOf): Promise<void> {
+  if (!signals.isStopped && (await routeOf(await signals.nextStop())) !== 'group') return;
+  await signals.nextStop();
 }
 
 /** Reports why the command is being stopped, and returns the exit code for that. */

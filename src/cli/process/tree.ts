@@ -58,6 +58,11 @@ export class ProcessTree {
     ];
   }
 
+  /** Notes the present processes. One that has lost the mark cannot be found once its parent has ended. */
+  remember(): void {
+    this.#list();
+  }
+
   /** Sends SIGTERM to all processes, and SIGKILL to those that still run after `grace` milliseconds. */
   async stop(grace: number): Promise<void> {
     const end = now() + grace;
@@ -79,6 +84,10 @@ export class ProcessTree {
    */
   async drain(signal: NodeJS.Signals, onWait: (pids: number[]) => void): Promise<void> {
     const group = groupOf(process.pid);
+    // A shell's background process ignores both SIGINT and SIGQUIT. One that ignores only SIGINT may be cleaning up.
+    const missed = (pid: number) =>
+      groupOf(pid) !== group ||
+      (ignores(pid, signal) && (signal !== 'SIGINT' || ignores(pid, 'SIGQUIT')));
     const orphans = new Set<number>();
     let pids: number[] = [];
     const signalOrphans = (running: readonly Process[]) => {
@@ -86,7 +95,7 @@ export class ProcessTree {
       for (const { pid, parent } of running) {
         if (pids.includes(parent) || orphans.has(pid)) continue;
         orphans.add(pid);
-        if (groupOf(pid) !== group || ignores(pid, signal)) this.#signal(pid, 'SIGTERM');
+        if (missed(pid)) this.#signal(pid, 'SIGTERM');
         this.#signal(pid, 'SIGCONT');
       }
     };

@@ -48,6 +48,8 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
     // timeout signals its child, and then its group.
     ['timeout 1h sh -c "$WORKER"', 'SIGTERM', /^TERM(,TERM)?$/],
     ['setsid sh -c "$WORKER"', 'SIGHUP', /^TERM$/],
+    // A worker may ignore SIGINT alone, so that a second Ctrl-C does not end its clean-up.
+    ['env --default-signal=QUIT sh -c "$WORKER" & wait', 'SIGINT', /^$/],
     // A process in the background ignores SIGINT.
     ['sh -c "$WORKER" & wait', 'SIGINT', /^TERM$/],
   ] as const) {
@@ -62,6 +64,18 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
       assert.equal(await run.next(), 0);
     });
   }
+
+  test('a worker that has survived SIGHUP gets a later SIGTERM once', async () => {
+    const run = await start('sh -c "$WORKER"');
+    run.signal('SIGHUP');
+    await run.waits();
+    run.signal('SIGTERM');
+    await eventually('it arrives', async () => (await run.received()).length > 1);
+    assert.equal(await run.next(), 75);
+    await run.finish();
+    await run.ended;
+    assert.deepEqual(await run.received(), ['HUP', 'TERM']);
+  });
 
   test('a second one kills a worker that does not end', async () => {
     const run = await start('sh -c "$WORKER"');
@@ -88,4 +102,13 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
     assert.ok(startOf(run.worker));
     await run.finish();
   });
+});
+
+test('after a signal to dlock alone, a worker without its environment is stopped, too', {
+  skip: needsLinux,
+}, async () => {
+  const run = await start('env -i sh -c "$WORKER"');
+  run.ended.kill('SIGTERM');
+  await run.ended;
+  assert.ok(!startOf(run.worker));
 });
