@@ -1,6 +1,6 @@
 /** A lease as its caller sees it. `state.ts` keeps it alive. */
 
-import type { InspectOptions, inspect } from 'node:util';
+import { type InspectOptions, inspect } from 'node:util';
 import { checkOptions, readTime } from '../base/arguments.js';
 import { clock, type Moment, now, pause } from '../base/clock.js';
 import { asyncDispose } from '../base/dispose.js';
@@ -203,14 +203,10 @@ export class HeldLease implements Lease {
   }
 
   /** What `console.log` shows: all but the token, which is a secret. */
-  [Symbol.for('nodejs.util.inspect.custom')](
-    _depth: number,
-    options: InspectOptions,
-    show: typeof inspect,
-  ): string {
+  [Symbol.for('nodejs.util.inspect.custom')](_depth: number, options: InspectOptions): string {
     const { name, fence } = this;
     const { phase: state, remaining } = this.#state;
-    return `Lease ${show({ name, state, remaining: Math.floor(remaining), fence }, options)}`;
+    return `Lease ${inspect({ name, state, remaining: Math.floor(remaining), fence }, options)}`;
   }
 
   /**
@@ -308,10 +304,12 @@ export class HeldLease implements Lease {
 // redlock passes a signal where Dlock passes a lease, so its `signal.aborted` would always be undefined. This is no
 // getter, since Jest and loggers read all the getters that they find.
 Object.setPrototypeOf(HeldLease.prototype, new Proxy({}, { get: refuseAborted }));
+// Each promise of a lease reads this member. Through the Proxy, that would cost two microseconds for each lock.
+Object.defineProperty(HeldLease.prototype, 'then', { writable: true, configurable: true });
 
 function refuseAborted(base: object, key: PropertyKey, lease: unknown): unknown {
   if (key !== 'aborted') return Reflect.get(base, key, lease);
   throw new TypeError(
-    'This is a lease, not an AbortSignal, so it has no "aborted". Write ({ signal }) => in place of (signal) =>, or read lease.signal.aborted',
+    'This is a lease, not an AbortSignal, so it has no "aborted". Write ({ signal }) => in place of (signal) =>, and call signal.throwIfAborted()',
   );
 }

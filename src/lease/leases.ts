@@ -1,6 +1,6 @@
 /** Several leases that were acquired together, and are released together. */
 
-import type { InspectOptions, inspect } from 'node:util';
+import { type InspectOptions, inspect } from 'node:util';
 import { asyncDispose } from '../base/dispose.js';
 import type { Duration } from '../base/duration.js';
 import { lockNamed } from '../base/names.js';
@@ -115,11 +115,6 @@ export class HeldLeases implements Leases {
 }
 
 /** What `console.log` shows: the leases, and so no token. */
-function showLeases(
-  this: HeldLeases,
-  _depth: number,
-  options: InspectOptions,
-  show: typeof inspect,
-): string {
-  return `Leases ${show([...this], options)}`;
+function showLeases(this: HeldLeases, _depth: number, options: InspectOptions): string {
+  return `Leases ${inspect([...this], options)}`;
 }

@@ -610,6 +610,11 @@ describe('a lease in the console', () => {
     await held.release();
   });
 
+  test('can be shown by Vitest, which passes only two arguments', async () => {
+    await using lease = await take({ renew: false });
+    assert.match(Reflect.get(lease, inspect.custom).call(lease, 2, {}), /^Lease \{ name: 'import'/);
+  });
+
   test('is not changed by being shown', async () => {
     const lease = await take({ renew: false });
     const { signal } = lease;
