@@ -80,8 +80,12 @@ export class Command {
   }
 
   /** Waits for all that the command has started: see {@link ProcessTree.drain}. */
-  async drain(signal: NodeJS.Signals, onWait: (pids: number[]) => void): Promise<void> {
-    await this.#tree?.drain(signal, onWait);
+  async drain(
+    signal: NodeJS.Signals,
+    grace: number,
+    onWait: (pids: number[]) => void,
+  ): Promise<void> {
+    await this.#tree?.drain(signal, grace, onWait);
   }
 
   #isRunning(): boolean {

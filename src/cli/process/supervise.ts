@@ -61,7 +61,7 @@ export async function supervise(
     // A shell dies of a signal, and does not pass it on. Its child would go on working without the lock.
     const route = await routeOf(status);
     if (route === 'group') {
-      const drained = command.drain(status, (pids) =>
+      const drained = command.drain(status, guarded.grace(), (pids) =>
         reporter.tell('info', `keeping the lock until process ${pids.join(', ')} has ended`),
       );
       const danger = await Promise.race([drained, untilUrged(signals, routeOf), guarded.danger]);

@@ -80,22 +80,26 @@ export class ProcessTree {
    * Waits until all processes have ended, after `signal` was sent to dlock's group. Those that got it may be cleaning
    * up, which a second signal would cut short. The others get SIGTERM, once they have no parent that could stop them.
    *
+   * @param grace how long to spare a process that ignores the signal, since some do that while they clean up.
    * @param onWait gets the remaining pids, if it takes long.
    */
-  async drain(signal: NodeJS.Signals, onWait: (pids: number[]) => void): Promise<void> {
+  async drain(
+    signal: NodeJS.Signals,
+    grace: number,
+    onWait: (pids: number[]) => void,
+  ): Promise<void> {
     const group = groupOf(process.pid);
-    // A shell's background process ignores both SIGINT and SIGQUIT. One that ignores only SIGINT may be cleaning up.
-    const missed = (pid: number) =>
-      groupOf(pid) !== group ||
-      (ignores(pid, signal) && (signal !== 'SIGINT' || ignores(pid, 'SIGQUIT')));
+    const graceEnd = now() + grace;
     const orphans = new Set<number>();
     let pids: number[] = [];
     const signalOrphans = (running: readonly Process[]) => {
       pids = running.map(({ pid }) => pid);
       for (const { pid, parent } of running) {
         if (pids.includes(parent) || orphans.has(pid)) continue;
+        const hasLeft = groupOf(pid) !== group;
+        if (!hasLeft && now() < graceEnd) continue;
         orphans.add(pid);
-        if (missed(pid)) this.#signal(pid, 'SIGTERM');
+        if (hasLeft || ignores(pid, signal)) this.#signal(pid, 'SIGTERM');
         this.#signal(pid, 'SIGCONT');
       }
     };

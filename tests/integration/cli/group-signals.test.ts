@@ -48,8 +48,6 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
     // timeout signals its child, and then its group.
     ['timeout 1h sh -c "$WORKER"', 'SIGTERM', /^TERM(,TERM)?$/],
     ['setsid sh -c "$WORKER"', 'SIGHUP', /^TERM$/],
-    // A worker may ignore SIGINT alone, so that a second Ctrl-C does not end its clean-up.
-    ['env --default-signal=QUIT sh -c "$WORKER" & wait', 'SIGINT', /^$/],
     // A process in the background ignores SIGINT.
     ['sh -c "$WORKER" & wait', 'SIGINT', /^TERM$/],
   ] as const) {
@@ -57,6 +55,7 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
       const run = await start(script);
       run.signal(signal);
       await run.waits();
+      await eventually('it is told', async () => (await run.received()).length > 0);
       assert.equal(await run.next(), 75);
       await run.finish();
       assert.equal((await run.ended).signal, signal);
@@ -64,6 +63,15 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
       assert.equal(await run.next(), 0);
     });
   }
+
+  test('a worker that ignores the signal is left alone for --grace', async () => {
+    const run = await start('sh -c "$WORKER" & wait', '--grace', '1h', '--ttl', '3h');
+    run.signal('SIGINT');
+    await run.waits();
+    await run.finish();
+    await run.ended;
+    assert.deepEqual(await run.received(), []);
+  });
 
   test('a worker that has survived SIGHUP gets a later SIGTERM once', async () => {
     const run = await start('sh -c "$WORKER"');
