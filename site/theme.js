@@ -49,7 +49,7 @@ export const manual = {
     'docs/guarantees.md',
     'docs/scale.md',
   ],
-  More: ['examples/README.md', 'CHANGELOG.md', 'SECURITY.md'],
+  More: ['examples/README.md', 'bench/RESULTS.md', 'CHANGELOG.md', 'SECURITY.md'],
 };
 
 const root = fileURLToPath(new URL('..', import.meta.url));

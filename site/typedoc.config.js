@@ -16,6 +16,7 @@ export default {
   projectDocuments: [
     '../docs/**/*.md',
     '../examples/README.md',
+    '../bench/RESULTS.md',
     '../CHANGELOG.md',
     '../SECURITY.md',
   ],

@@ -12,8 +12,8 @@ import { deadLinks } from './links.js';
 /** The highest size of `tryAcquire` with one store, and of the whole core with one store, minified and gzipped. */
 const maxBytes = { part: 20_000, whole: 26_000 };
 
-/** The highest size of the tarball. It has the code twice, for `import` and for `require`, and the manual. */
-const maxPacked = 555_000;
+/** The highest size of the tarball. It has the code twice, for `import` and for `require`, the manual, and the bench's results. */
+const maxPacked = 565_000;
 
 const consumer = await Consumer.create();
 after(() => consumer[Symbol.asyncDispose]());
@@ -29,7 +29,14 @@ const entries = specifiersOf(manifest).map((specifier) =>
 );
 
 test('the tarball has dist, the documents and the examples that they show, and nothing else', () => {
-  const documents = ['CHANGELOG.md', 'LICENSE', 'README.md', 'SECURITY.md', 'package.json'];
+  const documents = [
+    'CHANGELOG.md',
+    'LICENSE',
+    'README.md',
+    'SECURITY.md',
+    'bench/RESULTS.md',
+    'package.json',
+  ];
   const folders =
     /^(dist\/(cli\/)?[^/]+|docs\/(stores\/)?[^/]+\.(md|svg)|examples\/([^/]+\.ts|README\.md))$/;
   const others = consumer.packed.filter((path) => !folders.test(path));
