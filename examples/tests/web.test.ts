@@ -88,9 +88,9 @@ test('a route handler keeps its connection when its file is reloaded', async () 
     return route.POST(new Request('http://127.0.0.1/api/report', { method: 'POST' }));
   };
   try {
-    // Loading the file, as `next build` does, opens no connection.
+    // Loading the file, as `next build` does, opens no store, which would need DLOCK_STORE.
     await import(`${program}?v=0`);
-    assert.equal(await count(), 0);
+    assert.equal('lockStore' in globalThis, false);
     for (const version of [1, 2, 3]) {
       const reply = await post(version);
       assert.deepEqual([reply.status, await reply.json()], [200, { rows: 42 }]);
