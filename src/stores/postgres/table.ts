@@ -1,5 +1,6 @@
 /** Runs the statements on the table of the locks. */
-import { clock } from '../../base/clock.js';
+import { clock, pause } from '../../base/clock.js';
+import { spread } from '../../base/pauses.js';
 import type { Query } from '../../store.js';
 import { LockedRows } from '../shared/sql/locked-rows.js';
 import { columnOf, rowsOf } from '../shared/sql/rows.js';
@@ -42,8 +43,10 @@ type Operation = keyof typeof statements;
 /** All other operations take the key of a lock as their first value. */
 const keyless: readonly Operation[] = ['notify', 'sweep'];
 
-/** How often at most a statement is sent that the server rolls back. */
-const mostAttempts = 50;
+/** How often a statement that the server rolls back is sent without a pause. */
+const immediateAttempts = 50;
+/** The pause before each further attempt, in milliseconds. It is short, since all callers may be waiting for a release. */
+const pauseAfterRollback = 10;
 
 /**
  * How long the server waits for a locked row at a time, in milliseconds. See `LockedRows`. The more rows are locked, the
@@ -77,8 +80,9 @@ export class Table {
       } catch (error) {
         const state = sqlStateOf(error) ?? '';
         if (state === noSuchTable) throw this.#missing(error);
-        const isFinal = attempt === mostAttempts || clock.monotonic() >= end;
-        if (!rolledBack.has(state) || isFinal) throw error;
+        if (!rolledBack.has(state)) throw error;
+        if (attempt >= immediateAttempts) await pause(spread(pauseAfterRollback));
+        if (clock.monotonic() >= end) throw error;
       }
     }
   }

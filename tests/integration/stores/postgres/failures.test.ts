@@ -50,6 +50,17 @@ describe('postgres: trouble', () => {
     await server.stop();
   });
 
+  test('a release succeeds although the server rolls it back 60 times', async () => {
+    await pool.query(schema('contested'));
+    const contested = new PostgresStore(pool, { table: 'contested', timeout: 30_000 });
+    const lease = await acquire(contested, 'hot');
+    await pool.query(`CREATE SEQUENCE tries;
+      CREATE FUNCTION roll_back() RETURNS trigger LANGUAGE plpgsql AS
+        'BEGIN IF nextval(''tries'') <= 60 THEN RAISE serialization_failure; END IF; RETURN NULL; END';
+      CREATE TRIGGER conflict AFTER UPDATE ON contested FOR EACH ROW EXECUTE FUNCTION roll_back()`);
+    assert.equal(await lease.release(), true);
+  });
+
   for (const isolation of ['read committed', 'repeatable read', 'serializable']) {
     test(`${isolation}: processes that compete for a lock get no errors, and hold it one at a time`, async () => {
       const options = `-c default_transaction_isolation=${isolation.replace(' ', '\\ ')}`;

@@ -107,12 +107,13 @@ describe('the client of a PostgresStore', () => {
       assert.deepEqual(await store.acquire('a', 't', 1_000), { granted: true, fence: 42 });
     }
     let times = 0;
-    const hopeless = new PostgresStore(async () => {
+    const rollBack = async () => {
       times += 1;
       throw Object.assign(new Error('undone'), { code: '40001' });
-    });
+    };
+    const hopeless = new PostgresStore(rollBack, { timeout: 200 });
     await assert.rejects(hopeless.acquire('a', 't', 1_000), /undone/);
-    assert.equal(times, 50);
+    assert.ok(times < 100, `${times} statements`);
   });
 });
 
