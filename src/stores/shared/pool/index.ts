@@ -168,7 +168,8 @@ export class Pool<Connection extends PooledConnection> {
       return answer;
     } catch (error) {
       this.#failed(member, isRunning ? 'abandoned' : member.connection.judge?.(error));
-      throw error;
+      // Closing has cancelled the request, so its own error would blame the server.
+      throw this.#isClosed ? closed() : error;
     }
   }
 

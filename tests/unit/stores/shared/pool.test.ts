@@ -201,6 +201,13 @@ test('close gives up on a cancel request after half of the timeout', async () =>
   assert.deepEqual(open(), []);
 });
 
+test('a request that fails because of close says that the store has been closed', async () => {
+  const { pool, request } = poolOf();
+  await clock.passing(request());
+  const cancelled = pool.use(() => roundTrip().then(failWith('broken')));
+  await clock.passing(Promise.all([pool.close(), assert.rejects(cancelled, /has been closed/)]));
+});
+
 test('close lets a login finish, and says goodbye', async () => {
   const { pool, all, request } = poolOf();
   const rejected = assert.rejects(request(), /has been closed/);
