@@ -35,6 +35,13 @@ export async function supervise(
   // Right before the command, since a signal to the group in between never reaches the command.
   const probe = new GroupSignalProbe();
   try {
+    const dangerAtStart = await Promise.race([guarded.danger, undefined]);
+    if (dangerAtStart) {
+      const why = 'the lease was nearly over when dlock got it';
+      const option = ttl === maxHold ? '--max-hold' : '--ttl';
+      reporter.tell('error', `${why}, so the command was not run; raise ${option}`);
+      return exitCodeOf(dangerAtStart);
+    }
     const command = new Command(settings, fence, mark);
     const routeOf = forwardSignals(signals, command, probe, reporter);
     const stop = () => {
@@ -51,9 +58,9 @@ export async function supervise(
       guarded.danger.then((danger) => ({ danger })),
     ]);
     if ('danger' in first) {
-      const status = reportDanger(first.danger, settings, reporter);
+      reportDanger(first.danger, settings, reporter);
       await stop();
-      return status;
+      return exitCodeOf(first.danger);
     }
     const { status } = first;
     reporter.tell('detail', `the command ended with ${status}`);
@@ -116,19 +123,21 @@ async function untilUrged(signals: Signals, routeOf: RouteOf): Promise<void> {
   await signals.nextStop();
 }
 
-/** Reports why the command is being stopped, and returns the exit code for that. */
-function reportDanger(danger: StopReason, { maxHold }: Settings, reporter: Reporter): ExitStatus {
+function exitCodeOf(danger: StopReason): ExitStatus {
+  const reason = typeof danger === 'string' ? danger : danger.reason;
+  return reason === 'max-hold' ? exitCodes.heldTooLong : exitCodes.lost;
+}
+
+/** Reports why the command is being stopped. */
+function reportDanger(danger: StopReason, { maxHold }: Settings, reporter: Reporter): void {
   const { trouble } = reporter;
   if (danger === 'max-hold') {
     const limit = `the --max-hold of ${durationOf(maxHold)} is nearly over`;
     reporter.tell('error', `${limit}; stopping the command`);
-    return exitCodes.heldTooLong;
-  }
-  if (danger === 'unrenewed') {
+  } else if (danger === 'unrenewed') {
     const why = trouble ?? 'the store does not answer';
     reporter.tell('error', `the lease could not be renewed in time (${why}); stopping the command`);
-    return exitCodes.lost;
+  } else {
+    reporter.write(`${danger.message}${trouble ? ` (${trouble})` : ''}; stopping the command`);
   }
-  reporter.write(`${danger.message}${trouble ? ` (${trouble})` : ''}; stopping the command`);
-  return danger.reason === 'max-hold' ? exitCodes.heldTooLong : exitCodes.lost;
 }

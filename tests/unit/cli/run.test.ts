@@ -14,6 +14,9 @@ import { ScriptedStore } from '../../support/scripted-store.js';
 const settingsFor = (...options: string[]) =>
   readArguments([...options, 'import', '--', 'no-such-command'], {}) as Settings;
 
+const interruption = new AbortController().signal;
+const signals = Object.assign(new EventEmitter(), { interruption }) as unknown as Signals;
+
 test('a failure of the store from before the lease is not reported as the reason for its loss', async () => {
   const reporter = new Reporter(settingsFor(), new Messages('quiet'));
   const store = new ScriptedStore();
@@ -34,13 +37,27 @@ test('a command that cannot be started is not reported as running', async () => 
     }
   }
   const settings = settingsFor('-v');
-  const interruption = new AbortController().signal;
-  const signals = Object.assign(new EventEmitter(), { interruption }) as unknown as Signals;
   await using lease = await tryAcquire(new ScriptedStore(), 'import');
   assert.ok(lease);
   const reporter = new Reporter(settings, new Recorded());
   await assert.rejects(supervise(lease, settings, signals, reporter), /command not found/);
   assert.doesNotMatch(lines.join(), /runs as process/);
+});
+
+test('the command is not started if less than its grace is left of the lease', async (t) => {
+  for (const [option, exitCode] of [
+    ['--ttl', 76],
+    ['--max-hold', 124],
+  ] as const) {
+    const messages = new Messages();
+    const { mock } = t.mock.method(messages, 'write', () => {});
+    const settings = settingsFor(option, '30s', '--grace', '10s');
+    await using lease = await tryAcquire(new ScriptedStore(), 'import', { ttl: '10s' });
+    assert.ok(lease);
+    const reporter = new Reporter(settings, messages);
+    assert.equal(await supervise(lease, settings, signals, reporter), exitCode);
+    assert.match(`${mock.calls[0]?.arguments[1]}`, new RegExp(`was not run; raise ${option}$`));
+  }
 });
 
 test('attempts to open the store leave no listeners behind', async () => {
