@@ -124,7 +124,7 @@ async function runWithStore(
   const hasRun = lease !== undefined || result === exitCodes.success;
   if (isSettled && hasRun && !signals.isStopped && settings.period !== undefined) {
     const exists = async (record: string) => (await holdersOf(record)).length > 0;
-    const warning = await spellingWarning(settings.name, settings.period, exists);
+    const warning = await spellingWarning(settings.name, settings.period, hasSucceeded, exists);
     if (warning) reporter.tell('error', `warning: ${warning}`);
   }
   if (isSettled) await sayGoodbye(store);

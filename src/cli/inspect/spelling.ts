@@ -18,14 +18,20 @@ export function scheduledSpelling(period: string): string | undefined {
   return Number.isNaN(time) ? undefined : periodAt(time);
 }
 
-/** @param exists tells whether the store has a record. Only `schedule` records attempts, so a crontab gets no warning. */
+/**
+ * @param hasSucceeded whether the command has just done the work of that run.
+ * @param exists tells whether the store has a record. Only `schedule` records attempts, so a crontab gets no warning.
+ */
 export async function spellingWarning(
   name: string,
   period: string,
+  hasSucceeded: boolean,
   exists: (record: string) => Promise<boolean>,
 ): Promise<string | undefined> {
   const meant = scheduledSpelling(period);
   if (meant === undefined || meant === period) return undefined;
   if (!(await exists(attemptRecord(name, meant, 1, 'began')))) return undefined;
-  return `The period ${shown(period)} does not count as the scheduled run of that time, which is --once ${meant}. To record that run as done without repeating its work, use that period with the command "true"`;
+  const warning = `The period ${shown(period)} does not count as the scheduled run of that time, which is --once ${meant}`;
+  if (!hasSucceeded) return warning;
+  return `${warning}. To record that run as done without repeating its work, use that period with the command "true"`;
 }

@@ -23,6 +23,16 @@ test('the usual ways to write a time lead to the same run', () => {
 
 test('other labels, and the right spelling, cost no request', async () => {
   for (const period of ['order 7', '2026-W48', '2026-11', '2026-13-01', '2026-11-24T05:00:00Z']) {
-    assert.equal(await spellingWarning('import', period, () => assert.fail(period)), undefined);
+    assert.equal(
+      await spellingWarning('import', period, true, () => assert.fail(period)),
+      undefined,
+    );
   }
+});
+
+test('only a success leads to the advice to record the run as done', async () => {
+  const after = (hasSucceeded: boolean) =>
+    spellingWarning('import', '2026-11-24T05', hasSucceeded, async () => true);
+  assert.match(`${await after(true)}`, /To record that run as done/);
+  assert.match(`${await after(false)}`, /which is --once 2026-11-24T05:00:00Z$/);
 });
