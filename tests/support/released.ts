@@ -16,14 +16,14 @@ export type Version = typeof today & {
   RedisStore: typeof RedisStore;
 };
 
+const indexFiles = ['file/index.ts', 'memcache/index.ts', 'redis/index.ts'];
+
 /** The released versions whose library the tests load: the commit or tag, and the files of three stores below `src/stores/`. */
 export const releases = {
   '1.0.0-rc.1': { commit: 'b9411dd', stores: ['file/file.ts', 'memcache.ts', 'redis/redis.ts'] },
-  '1.0.0-rc.2': {
-    commit: 'e746265',
-    stores: ['file/index.ts', 'memcache/index.ts', 'redis/index.ts'],
-  },
-  '1.0.0': { commit: '0c1a324', stores: ['file/index.ts', 'memcache/index.ts', 'redis/index.ts'] },
+  '1.0.0-rc.2': { commit: 'e746265', stores: indexFiles },
+  '1.0.0': { commit: '0c1a324', stores: indexFiles },
+  '1.1.0': { commit: 'd499e92', stores: indexFiles },
 };
 
 /** Undefined if the git history does not contain it. */
