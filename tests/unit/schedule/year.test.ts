@@ -1,4 +1,7 @@
-/** A year of runs on three servers whose clocks differ, in zones with summer time. Lord Howe shifts by half an hour. */
+/**
+ * Runs on three servers whose clocks differ, in zones with summer time. Lord Howe shifts by half an hour. The tests cover
+ * the days around each shift, and with DLOCK_ALL_CASES a whole year.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -58,14 +61,14 @@ for (const [timeZone, daily, offset, changes] of [
 ] as const) {
   const midnight = (date: string) => Date.parse(`2027-${date}T00:00${offset}`);
 
-  test(`${timeZone}: a daily job runs once on each day of a year`, async () => {
-    const runs = await runsOf(daily, timeZone, midnight('01-01'), 365);
-    const { format } = new Intl.DateTimeFormat('en', { timeZone });
-    assert.deepEqual([runs.length, new Set(runs.map(format)).size], [365, 365]);
-  });
-
   const [dates, days] = process.env.DLOCK_ALL_CASES ? [['01-01'], 365] : [changes, 3];
   for (const date of dates) {
+    test(`${timeZone}: a daily job runs once on each day, for ${days} days from ${date}`, async () => {
+      const runs = await runsOf(daily, timeZone, midnight(date), days);
+      const { format } = new Intl.DateTimeFormat('en', { timeZone });
+      assert.deepEqual([runs.length, new Set(runs.map(format)).size], [days, days]);
+    });
+
     test(`${timeZone}: an hourly job runs once at each full hour, for ${days} days from ${date}`, async () => {
       const { format } = new Intl.DateTimeFormat('en', { timeZone, minute: 'numeric' });
       const halfHours = Array.from(
