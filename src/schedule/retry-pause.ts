@@ -23,6 +23,7 @@ export class RetryPause {
   failure: KnownFailure | undefined;
   readonly #plan: Plan;
   readonly #records: RunRecords;
+  readonly #followsSince = clock.monotonic();
 
   constructor(plan: Plan, records: RunRecords) {
     this.#plan = plan;
@@ -52,12 +53,7 @@ export class RetryPause {
     if (this.failure?.attempt !== attempt) {
       const age = pause > tolerance ? await this.#ageInStore() : 0;
       const hasFailedHere = this.failure?.hasFailedHere ?? false;
-      const afterEarlierFailure = this.#headStart / 4;
-      // Servers that poll learn of their first failure one after the other, and keep that order.
-      const longest = afterEarlierFailure + Math.min(age, this.#headStart) / 4;
-      const ofNewcomer = this.failure ? 0 : Math.min(age, longest);
-      const delay = hasFailedHere ? afterEarlierFailure : ofNewcomer;
-      this.failure = { attempt, at: clock.monotonic() - age + delay, hasFailedHere };
+      this.failure = { attempt, at: clock.monotonic() - age + this.#delayFor(age), hasFailedHere };
     }
     return Math.floor(this.failure.at + pause - clock.monotonic());
   }
@@ -81,6 +77,16 @@ export class RetryPause {
     const hasBegun = () => inTurn(this.#plan, () => this.#records.hasBegun(attempt));
     do await sleepUnlessAborted(this.#plan.terms.ttl, signal);
     while (!signal.aborted && !(await hasBegun().catch(() => false)));
+  }
+
+  /** The milliseconds that put this server into its place, after a failure elsewhere that is `age` milliseconds old. */
+  #delayFor(age: number): number {
+    const step = this.#headStart / 4;
+    if (this.failure) return this.failure.hasFailedHere ? step : 0;
+    // Servers that poll learn of their first failure one after the other, and keep that order.
+    const offset = Math.min(age / 4, step);
+    const hasFollowed = this.#followsSince < clock.monotonic() - age;
+    return hasFollowed ? offset : Math.min(age, step + offset);
   }
 
   /** If all servers reload after the pause has ended, the others need their head start again. */

@@ -38,6 +38,17 @@ function withoutExpiries(): LockStore {
   };
 }
 
+function distant(ms: number): LockStore {
+  const near = connect();
+  const travel = () => sleepUnlessAborted(ms);
+  return {
+    ...near,
+    acquire: (...request) => travel().then(() => near.acquire(...request)),
+    extend: (...request) => travel().then(() => near.extend(...request)),
+    release: (...request) => travel().then(() => near.release(...request)),
+  };
+}
+
 /** A server whose body always fails, and which reloads its job every four minutes. */
 async function reloadUntil(end: number, given: Options): Promise<void> {
   for (let time = 4 * minute; time <= end; time += 4 * minute) {
@@ -176,19 +187,22 @@ test('two broken servers each try at most once before a healthy one', async () =
 });
 
 test('a healthy server that is 100 ms from the store goes before two broken ones', async () => {
-  const near = connect();
-  const travel = () => sleepUnlessAborted(100);
-  const store: LockStore = {
-    ...near,
-    acquire: (...request) => travel().then(() => near.acquire(...request)),
-    extend: (...request) => travel().then(() => near.extend(...request)),
-    release: (...request) => travel().then(() => near.release(...request)),
-  };
+  const store = distant(100);
   server(failing, options);
   server(failing, options);
   server(undefined, { ...options, store });
   await until(hour - 1);
   assert.deepEqual([...outcomes].sort(), ['done', 'done', 'failed', 'failed', 'ran']);
+});
+
+test('a server that has stood by goes before a broken one that restarts, although it is slower', async () => {
+  const broken = server(() => sleepUnlessAborted(5_000).then(failing), options);
+  server(undefined, { ...options, store: distant(120) });
+  await until(minute);
+  await clock.passing(broken.stop());
+  server(failing, options);
+  await until(hour - 1);
+  assert.deepEqual(outcomes.filter((each) => each !== 'stopped').slice(0, 2), ['failed', 'ran']);
 });
 
 test('a server that has failed earlier goes before a broken one that restarts in half a second', async () => {
