@@ -344,13 +344,15 @@ export class Pool<Connection extends PooledConnection> {
 
   /** Closes the connections that have been idle for long, and makes sure that an alarm is set for the next one. */
   #shrink(): void {
-    const { idleTime } = this.#settings;
+    const { idleTime, usual } = this.#settings;
     while (this.#idle[0]) {
       const present = now();
       // The last one stays for the locks of this process, and then for the last release.
       const neededAt = this.#locks > 0 ? present : this.#countedAt;
       const keptUntil = this.#idle.length === 1 ? neededAt + idleTime : -Infinity;
-      const left = Math.max(this.#idle[0].expiry(idleTime), keptUntil) - present;
+      // With the default ttl, each wave of renewals would come just in time to keep all connections.
+      const expiry = this.#idle[0].expiry(this.size > usual ? idleTime / 2 : idleTime);
+      const left = Math.max(expiry, keptUntil) - present;
       if (left > 0) {
         this.#shrinking ??= outsideCallers(() => this.#shrinkIn(left));
         return;

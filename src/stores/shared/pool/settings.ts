@@ -19,7 +19,7 @@ interface PoolSizes {
   /** How many connections it then opens at once, for each that works. */
   readonly growth: number;
   readonly most: number;
-  /** After how long an idle connection is closed. */
+  /** After how long an idle connection is closed. Beyond the usual number, it is half as long. */
   readonly idleTime: number;
 }
 

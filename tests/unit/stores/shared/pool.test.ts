@@ -96,6 +96,13 @@ test('a lasting load gets further connections, and an idle pool ends them all wi
   assert.equal(pool.isOffline, false);
 });
 
+test('connections beyond the usual two close between two waves of renewals', async () => {
+  const { load, open } = poolOf(6);
+  await load(20, 2_000);
+  await clock.advance(9_000);
+  assert.equal(open().length, 2);
+});
+
 test('one connection stays while the process has a lock, and serves its release', async () => {
   const { pool, load, open, request } = poolOf();
   await load(20, 2_000);
