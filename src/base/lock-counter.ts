@@ -8,6 +8,8 @@ export interface LockCounter {
   countLocks(change: 1 | -1, cause?: 'lost'): void;
   /** A job will ask for this lock in a few seconds. An idle store logs in now, since a late grant would delay the job. */
   expectLock?(name: string): void;
+  /** Whether the store has been idle for so long that its next request needs a login. */
+  isResting?(): boolean;
 }
 
 /** The counter is a plain property, so that it also works through a Proxy, and from another copy of this package. */
@@ -26,5 +28,6 @@ export function combined(counters: readonly (LockCounter | undefined)[]): LockCo
     expectLock(name) {
       for (const counter of counters) counter?.expectLock?.(name);
     },
+    isResting: () => counters.some((counter) => counter?.isResting?.()),
   };
 }

@@ -78,6 +78,10 @@ export class Connector {
     return this.#current?.connection;
   }
 
+  get isResting(): boolean {
+    return this.#current?.health?.isResting ?? false;
+  }
+
   /** Why a connection has recently failed, unless the server has answered since. */
   get lastFailure(): string | undefined {
     const failure = this.#failure;
@@ -153,7 +157,7 @@ export class Connector {
 
   /** Rule 6. @param patience that of a renewal, which gives up after twice that time. */
   #obtainInTime(lock?: string, patience = Infinity): Promise<Connected> {
-    const wasResting = this.#current?.health?.isResting;
+    const wasResting = this.isResting;
     const limit = () => (wasResting && this.#logins < 3 ? this.#headStart : this.#timeLimit);
     const interval = () => Math.min(limit(), patience) / 2;
     const end = clock.monotonic() + Math.min(this.timeout, 2 * patience);

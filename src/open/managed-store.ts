@@ -53,6 +53,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     this.dlockCounter = driver.counter ?? {
       countLocks() {},
       expectLock: (name) => this.#connector.expectLock(name),
+      isResting: () => this.#connector.isResting,
     };
     this.acquire = this.#forward('acquire');
     this.acquireShared = this.#forward('acquireShared');

@@ -2,6 +2,7 @@
 import { onAbort } from '../base/abort.js';
 import { Alarm } from '../base/alarm.js';
 import { clock, now } from '../base/clock.js';
+import { counterOf } from '../base/lock-counter.js';
 import { withdrawn } from '../lease/admission.js';
 import { type AttemptOptions, attempt, type Refusal } from '../lease/attempt.js';
 import { HeldLease } from '../lease/lease.js';
@@ -15,6 +16,8 @@ import type { Lock } from '../lease/request.js';
 const lastAnswer = 250;
 /** If the time limit of a request ends this many milliseconds too late, the process was paused. */
 const shortestPause = 100;
+/** For how many milliseconds even a shorter wait lasts, if an idle store must log in before it can answer. */
+const loginTime = 1_000;
 
 /** What happens to a waiter. */
 export interface WaiterEvents {
@@ -36,6 +39,8 @@ export class Waiter {
   readonly #events: WaiterEvents;
   readonly #waitEnd: Alarm;
   readonly #stopListening: (() => void) | undefined;
+  /** By the monotonic clock. */
+  readonly #loginEnd: number;
   #resolve = (_lease: HeldLease | null) => {};
   #reject = (_error: unknown) => {};
   #hadLastTurn = false;
@@ -49,6 +54,9 @@ export class Waiter {
     this.options = options;
     this.#events = events;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, lastAnswer);
+    this.#loginEnd = counterOf(lock.store)?.isResting?.()
+      ? clock.monotonic() + loginTime
+      : -Infinity;
     this.outcome = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -84,12 +92,12 @@ export class Waiter {
 
   /**
    * Lets the wait last for one more turn of the event loop, but only once: then it returns false. After the loop was
-   * blocked, an answer may have arrived that is not read yet. See `TimeLimit`.
+   * blocked, an answer may have arrived that is not read yet. See `TimeLimit`. During `loginTime`, further turns follow.
    */
   takeLastTurn(): boolean {
     if (this.#hadLastTurn) return false;
-    this.#hadLastTurn = true;
-    this.#waitEnd.setIn(1);
+    this.#hadLastTurn = clock.monotonic() >= this.#loginEnd;
+    this.#waitEnd.setIn(this.#hadLastTurn ? 1 : 20);
     return true;
   }
 

@@ -68,7 +68,11 @@ export class EtcdStore implements LockStore {
     this.#prefix = prefix;
     const gateway = new Gateway(urls, { timeout, tls, credentials });
     this.#gateway = gateway;
-    this.dlockCounter = { ...combined(gateway.pools), expectLock: () => gateway.pool.expectLock() };
+    this.dlockCounter = {
+      ...combined(gateway.pools),
+      expectLock: () => gateway.pool.expectLock(),
+      isResting: () => gateway.pool.isResting(),
+    };
     this.#leases = new EtcdLeases(gateway);
     const access = { gateway, leases: this.#leases, reservations: this.#reservations };
     this.#locks = new Locks(access);

@@ -1,8 +1,8 @@
-/** A job starts on time although its store has been idle. A grant that comes late would cost it a whole ttl. */
+/** The login of an idle store neither fails a short wait nor delays a job. A late grant would cost the job a whole ttl. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/clock.js';
-import type { LockStore } from '../../../src/index.js';
+import { type LockStore, locked } from '../../../src/index.js';
 import { permanent } from '../../../src/open/backend.js';
 import { ManagedStore } from '../../../src/open/managed-store.js';
 import { schedule } from '../../../src/schedule/index.js';
@@ -52,6 +52,26 @@ for (const [kind, storeOver, idleTime] of [
   ['client', withClient, 30_000],
   ['pool', withPool, 10_000],
 ] as const) {
+  test(`${kind}: a short wait outlasts a login, but for a second at most`, async () => {
+    let open = () => pause(300);
+    const store = storeOver(() => ({ open, ping: prompt }));
+    await clock.passing(store.acquire('taken', 'rival', 60 * minute));
+    /** Resolves to the outcome, and to its time in tenths of a second. */
+    const afterRest = async (name: string) => {
+      await clock.advance(minute);
+      const start = elapsed();
+      const outcome = locked(store, name, () => {}, { wait: 50 }).then(
+        ({ ran }) => ran,
+        ({ code }) => code,
+      );
+      return [await clock.passing(outcome), Math.floor((elapsed() - start) / 100)];
+    };
+    assert.deepEqual(await afterRest('free'), [true, 3]);
+    assert.deepEqual(await afterRest('taken'), [false, 3]);
+    open = never;
+    assert.deepEqual(await afterRest('free'), ['ERR_DLOCK_STORE', 10]);
+  });
+
   test(`${kind}: a slow login does not delay the job`, () => assertPunctual(storeOver(slow)));
 
   test(`${kind}: an idle time that ends just before the due time does not delay the job`, () =>

@@ -131,6 +131,11 @@ export class Pool<Connection extends PooledConnection> {
     void outsideCallers(() => this.#open()).then(() => this.#idle[0]?.doubt());
   }
 
+  /** See `LockCounter`. */
+  isResting(): boolean {
+    return this.#isResting;
+  }
+
   /** Announces the renewal of a lease with this ttl, in milliseconds. */
   expectRenewal(ttl: number): void {
     this.#renewals.add(ttl);
