@@ -99,7 +99,12 @@ export class Connector {
     this.#assertOpen();
     if (ttl) connection.pool?.expectRenewal(ttl);
     if (!health) return request(connection.store);
-    const answer = await health.send(lock, this.timeout, () => request(connection.store), patience);
+    const answer = await health.send(
+      lock,
+      this.timeout,
+      () => request(connection.store),
+      2 * patience,
+    );
     if (!health.probe.pingNodes) this.#failure = this.#pauses = undefined;
     return answer;
   }
@@ -293,6 +298,8 @@ export class Connector {
     resting?: Connected,
   ): Promise<Connected> {
     let health: Health | undefined;
+    // No closure here may use `resting`: through `lost`, each client would keep all earlier ones in memory.
+    const isAfterRest = resting !== undefined;
     const former = resting?.connection.probe;
     const isIntact =
       former?.pingNodes &&
@@ -316,7 +323,8 @@ export class Connector {
     if (lock === undefined) return { client, connection, health };
     await health?.ping(lock).catch((error) => {
       // An error from the server is better than no answer, but no reason to give up a client that answers.
-      if (!health?.probe.isAnswer(error) || resting || this.#current?.health?.isUsable) throw error;
+      if (!health?.probe.isAnswer(error) || isAfterRest || this.#current?.health?.isUsable)
+        throw error;
     });
     // A node of a cluster may take no new connections, while the old one to it works. Then the old client stays.
     if (await isIntact) await connection.probe?.reachNodes?.(former?.nodesInUse?.() ?? []);

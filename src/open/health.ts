@@ -114,14 +114,14 @@ export class Health {
    * Sends a request. If it fails or gets no answer in time, the client is doubtful, unless the server has answered
    * another request meanwhile: the cause is then this request, which may be waiting for a transaction.
    *
-   * @param patience after how many milliseconds a renewal makes the client doubtful in any case. The connection may have
-   * died just after another answer, and the lease has only one more try.
+   * @param renewalLimit after how many milliseconds a renewal gives up. That makes the client doubtful in any case: the
+   * connection may have died just after another answer, and the lease has only one more try.
    */
   async send<T>(
     lock: string,
     timeout: number,
     request: () => Promise<T>,
-    patience = Infinity,
+    renewalLimit = Infinity,
   ): Promise<T> {
     const isSharded = this.probe.pingNodes !== undefined;
     const [answersBefore, sentAt] = [this.#answers, now()];
@@ -129,8 +129,8 @@ export class Health {
       if (isSharded || this.#answers === answersBefore) this.doubt(lock);
     };
     // Fires just before the caller's own time limit, so that its next request already finds the client doubtful.
-    const onLate = patience < Infinity ? () => this.doubt(lock) : fail;
-    const timer = clock.setTimer(onLate, Math.min(timeout, patience), 'idle');
+    const onLate = renewalLimit < Infinity ? () => this.doubt(lock) : fail;
+    const timer = clock.setTimer(onLate, Math.min(timeout, renewalLimit), 'idle');
     this.#inFlight++;
     try {
       const answer = await request();

@@ -6,6 +6,7 @@ import { pause } from '../../../src/base/clock.js';
 import type { ClientContext, Probe } from '../../../src/open/backend.js';
 import { ManagedStore } from '../../../src/open/managed-store.js';
 import { useFakeClock } from '../../support/fake-clock.js';
+import { collectGarbage } from '../../support/gc.js';
 
 const clock = useFakeClock();
 const never = () => new Promise<never>(() => {});
@@ -91,6 +92,25 @@ test('a client in use is not pinged, and after a silence a new one takes over', 
   clock.suspend(60_000);
   await send('later');
   assert.deepEqual([first.isClosed, clients[1]?.requests], [true, ['later']]);
+});
+
+test('a client that was replaced after a silence can be collected', async () => {
+  const { clients, send } = await connectedStore();
+  for (let round = 0; round < 3; round++) {
+    await clock.advance(60_000);
+    await send('later');
+  }
+  const second = new WeakRef(clients.splice(1, 1)[0] as Client);
+  await clock.advance(60_000);
+  collectGarbage();
+  assert.equal(second.deref(), undefined);
+});
+
+test('a cluster that answers renewals slowly, but in time, is not pinged', async () => {
+  const { store, first } = await connectedStore({ pingNodes: async () => {} });
+  Object.assign(first, { extend: () => pause(700).then(() => true) });
+  for (let round = 0; round < 2; round++) await clock.passing(store.extend('job', 'token', 3_000));
+  assert.deepEqual(first.pings, []);
 });
 
 test('an answer that has arrived during a freeze does not end the silence', async () => {
