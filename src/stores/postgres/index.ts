@@ -133,7 +133,7 @@ export class PostgresStore implements LockStore {
 
   get obstacle(): string | undefined {
     if (this.connected === false) return undefined;
-    return this.#table.lockedRows.obstacle ?? this.#access.obstacle();
+    return this.#table.obstacle ?? this.#access.obstacle();
   }
 
   async acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {

@@ -43,10 +43,8 @@ type Operation = keyof typeof statements;
 /** All other operations take the key of a lock as their first value. */
 const keyless: readonly Operation[] = ['notify', 'sweep'];
 
-/** How often a statement that the server rolls back is sent without a pause. */
-const immediateAttempts = 50;
-/** The pause before each further attempt, in milliseconds. It is short, since all callers may be waiting for a release. */
-const pauseAfterRollback = 10;
+/** How often a rolled-back statement is sent between two pauses. If it paused each time, others would keep overtaking it. */
+const attemptsInRow = 50;
 
 /**
  * How long the server waits for a locked row at a time, in milliseconds. See `LockedRows`. The more rows are locked, the
@@ -61,6 +59,8 @@ export class Table {
   /** For each operation, in milliseconds. */
   readonly #timeout: number;
   readonly #texts = new Map<string, string>();
+  /** When a statement was last rolled back after many attempts, by the monotonic clock. */
+  #starvedAt = -Infinity;
 
   /** @throws TypeError or RangeError for an invalid name. */
   constructor(query: PostgresQuery, name: string, timeout: number) {
@@ -68,6 +68,13 @@ export class Table {
     this.#name = quotedTable('PostgresStore', name);
     this.#timeout = timeout;
     this.lockedRows = new LockedRows(isRowLocked, timeout, rowWaitBeside(0));
+  }
+
+  /** See `obstacle` of a store. */
+  get obstacle(): string | undefined {
+    return clock.monotonic() < this.#starvedAt + 1_000
+      ? 'the server keeps rolling statements back; set the isolation level to read committed'
+      : this.lockedRows.obstacle;
   }
 
   /** Repeats a statement that the server has rolled back, until the time limit. */
@@ -81,7 +88,8 @@ export class Table {
         const state = sqlStateOf(error) ?? '';
         if (state === noSuchTable) throw this.#missing(error);
         if (!rolledBack.has(state)) throw error;
-        if (attempt >= immediateAttempts) await pause(spread(pauseAfterRollback));
+        if (attempt >= attemptsInRow) this.#starvedAt = clock.monotonic();
+        if (attempt % attemptsInRow === 0) await pause(spread(20));
         if (clock.monotonic() >= end) throw error;
       }
     }

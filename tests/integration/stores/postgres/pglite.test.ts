@@ -106,14 +106,12 @@ describe('the client of a PostgresStore', () => {
       });
       assert.deepEqual(await store.acquire('a', 't', 1_000), { granted: true, fence: 42 });
     }
-    let times = 0;
     const rollBack = async () => {
-      times += 1;
       throw Object.assign(new Error('undone'), { code: '40001' });
     };
-    const hopeless = new PostgresStore(rollBack, { timeout: 200 });
+    const hopeless = new PostgresStore(rollBack, { timeout: 2_000 });
     await assert.rejects(hopeless.acquire('a', 't', 1_000), /undone/);
-    assert.ok(times < 100, `${times} statements`);
+    assert.match(`${hopeless.obstacle}`, /keeps rolling statements back/);
   });
 });
 
