@@ -18,6 +18,8 @@ const lastAnswer = 250;
 const shortestPause = 100;
 /** For how many milliseconds even a shorter wait lasts, if an idle store must log in before it can answer. */
 const loginTime = 1_000;
+/** When that time ends, by store. A login also delays the waits that follow, such as that for the next lock of `acquireAll`. */
+const loginEnds = new WeakMap<object, number>();
 
 /** What happens to a waiter. */
 export interface WaiterEvents {
@@ -54,9 +56,9 @@ export class Waiter {
     this.options = options;
     this.#events = events;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, lastAnswer);
-    this.#loginEnd = counterOf(lock.store)?.isResting?.()
-      ? clock.monotonic() + loginTime
-      : -Infinity;
+    const { store } = lock;
+    if (counterOf(store)?.isResting?.()) loginEnds.set(store, clock.monotonic() + loginTime);
+    this.#loginEnd = loginEnds.get(store) ?? -Infinity;
     this.outcome = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/clock.js';
-import { type LockStore, locked } from '../../../src/index.js';
+import { acquireAll, type LockStore, locked } from '../../../src/index.js';
 import { permanent } from '../../../src/open/backend.js';
 import { ManagedStore } from '../../../src/open/managed-store.js';
 import { schedule } from '../../../src/schedule/index.js';
@@ -70,6 +70,16 @@ for (const [kind, storeOver, idleTime] of [
     assert.deepEqual(await afterRest('taken'), [false, 3]);
     open = never;
     assert.deepEqual(await afterRest('free'), ['ERR_DLOCK_STORE', 10]);
+  });
+
+  test(`${kind}: acquireAll gets free locks, however much of its wait the login takes`, async () => {
+    const store = storeOver(() => ({ open: () => pause(300), ping: prompt }));
+    await clock.passing(store.acquire('first', 'token', 1_000));
+    for (let wait = 300; wait < 350; wait += 5) {
+      await clock.advance(minute);
+      const leases = await clock.passing(acquireAll(store, ['a', 'b'], { wait }));
+      assert.equal(await clock.passing(leases.release()), true);
+    }
   });
 
   test(`${kind}: a slow login does not delay the job`, () => assertPunctual(storeOver(slow)));
