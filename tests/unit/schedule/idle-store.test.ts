@@ -18,7 +18,11 @@ const slow: Dial = () => ({ open: () => pause(1_200), ping: prompt });
 
 function after(trip: () => Promise<void>): LockStore {
   const near = connect();
-  return { ...near, acquire: (...all) => trip().then(() => near.acquire(...all)) };
+  return {
+    ...near,
+    acquire: (...all) => trip().then(() => near.acquire(...all)),
+    release: (...all) => trip().then(() => near.release(...all)),
+  };
 }
 
 function withClient(dial: Dial) {
