@@ -85,12 +85,13 @@ test('PostgreSQL: a store goes on after the type of a column has changed', async
 
 describe('the pool', { concurrency: true }, () => {
   for (const [name, { url, createUser }] of Object.entries(databases)) {
-    test(`${name}: grows under load up to its limit`, async (t) => {
+    test(`${name}: grows under load up to its limit, and shrinks afterwards`, async (t) => {
       const { store, count } = await counted(t, url, { maxConnections: 5 });
       await loadUntil(store, () => count.open >= 5);
       let locks = 0;
       await loadUntil(store, () => locks++ > 60);
       assert.equal(count.most, 5);
+      await eventually('it shrinks', () => count.open <= 2, 60_000);
     });
 
     for (const limit of [1, 3]) {
