@@ -152,7 +152,8 @@ class Life {
     }
     if (this.#violations.length > 0) return;
     network.resetSilent();
-    await this.#recover();
+    // MongoDB's driver repeats a login one second after its reset. Those connections still belong to the spell.
+    await this.#recover(this.#plan.store === 'mongodb' ? 7 : 3);
     await subject.tell('settle');
     await this.#rest();
   }
@@ -208,10 +209,10 @@ class Life {
     return rounds;
   }
 
-  /** Makes rounds until three in a row succeed. */
-  async #recover(): Promise<void> {
+  /** Makes rounds until `needed` in a row succeed. */
+  async #recover(needed = 3): Promise<void> {
     const deadline = performance.now() + this.#twoTimeouts;
-    for (let successes = 0; successes < 3; await sleep(roundPause)) {
+    for (let successes = 0; successes < needed; await sleep(roundPause)) {
       const isLate = performance.now() > deadline;
       const [error] = await this.#round(3);
       if (error && isLate) return this.#violate('recovery', error);
