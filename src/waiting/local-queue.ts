@@ -94,7 +94,7 @@ export class LocalQueue implements Successors, WaiterEvents {
     const isHeld =
       this.#heldUntil >= waiter.since || this.#isFull(Math.min(limit, first.options.limit));
     if (isHeld) waiter.resolve(null);
-    else if (!waiter.takeLastTurn()) {
+    else if (!waiter.prolong()) {
       const cause = new Error(`no answer within ${wait} ms`);
       waiter.reject(storeErrorOf(this.#lock.name, 'acquire', cause));
     }

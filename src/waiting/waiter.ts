@@ -23,7 +23,7 @@ const loginEnds = new WeakMap<object, number>();
 
 /** What happens to a waiter. */
 export interface WaiterEvents {
-  /** Its whole `wait` has passed. The listener must end the wait, or let it take its last turn. */
+  /** Its whole `wait` has passed. The listener must end the wait, or prolong it. */
   timedOut(waiter: Waiter): void;
   /** Its wait has ended, in whatever way. */
   ended(waiter: Waiter): void;
@@ -93,10 +93,10 @@ export class Waiter {
   }
 
   /**
-   * Lets the wait last for one more turn of the event loop, but only once: then it returns false. After the loop was
-   * blocked, an answer may have arrived that is not read yet. See `TimeLimit`. During `loginTime`, further turns follow.
+   * Prolongs the wait a little, or returns false if it must end. It may last for `loginTime`, and for one more turn of the
+   * event loop: after the loop was blocked, an answer may have arrived that is not read yet. See `TimeLimit`.
    */
-  takeLastTurn(): boolean {
+  prolong(): boolean {
     if (this.#hadLastTurn) return false;
     this.#hadLastTurn = clock.monotonic() >= this.#loginEnd;
     this.#waitEnd.setIn(this.#hadLastTurn ? 1 : 20);
