@@ -3,10 +3,11 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { acquire } from 'dlock-js';
+import { openStore } from 'dlock-js/open';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Client, Pool } from 'pg';
 import postgres from 'postgres';
-import { thief } from '../../../../src/testing/fixture.js';
+import { eventually, thief } from '../../../../src/testing/fixture.js';
 import { startPgBouncer } from '../../../support/servers/pgbouncer.js';
 import { startPostgres } from '../../../support/servers/postgres.js';
 import { ended, nextMessage, startWorker } from '../../../support/workers.js';
@@ -85,6 +86,24 @@ describe('postgres behind PgBouncer, in transaction mode', () => {
     const listener = () => new Client({ connectionString: server.url });
     const store = new PostgresStore(pool, { listener });
     await assertWakes(direct, store, 'direct');
+  });
+
+  test("with the user's lock_timeout, an opened store leaves no backend waiting for a locked table", async (t) => {
+    await directPool.query("ALTER ROLE CURRENT_USER SET lock_timeout = '2s'");
+    t.after(() => directPool.query('ALTER ROLE CURRENT_USER RESET lock_timeout'));
+    // The setting applies only to new backends.
+    await using fresh = await startPgBouncer(server.port);
+    await using store = await openStore(fresh.url, { timeout: '2s' });
+    const migration = await directPool.connect();
+    t.after(() => migration.release(true));
+    await migration.query('BEGIN; LOCK TABLE dlock_locks');
+    const waiting = 'SELECT FROM pg_locks WHERE NOT granted';
+    const isWaiting = async () => (await directPool.query(waiting)).rows.length > 0;
+
+    const failed = assert.rejects(store.acquire('blocked', thief, 60_000));
+    await eventually('a backend waits', isWaiting);
+    await failed;
+    await eventually('no backend waits', async () => !(await isWaiting()));
   });
 
   test('postgres.js: thirty locks can be acquired, extended and released at once', async () => {
