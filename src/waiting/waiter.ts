@@ -16,8 +16,11 @@ import type { Lock } from '../lease/request.js';
 const lastAnswer = 250;
 /** If the time limit of a request ends this many milliseconds too late, the process was paused. */
 const shortestPause = 100;
-/** For how many milliseconds even a shorter wait lasts, if an idle store must log in before it can answer. */
-const loginTime = 1_000;
+/**
+ * For how many milliseconds even a shorter wait lasts, if an idle store must log in before it can answer. That includes
+ * the time after which an opened store falls back to its old client, or tries a second login.
+ */
+const loginTime = 3_000;
 /** When that time ends, by store. A login also delays the waits that follow, such as that for the next lock of `acquireAll`. */
 const loginEnds = new WeakMap<object, number>();
 

@@ -56,9 +56,10 @@ for (const [kind, storeOver, idleTime] of [
   ['client', withClient, 30_000],
   ['pool', withPool, 10_000],
 ] as const) {
-  test(`${kind}: a short wait outlasts a login, but for a second at most`, async () => {
+  test(`${kind}: a short wait outlasts a login, but for three seconds at most`, async () => {
     let open = () => pause(300);
-    const store = storeOver(() => ({ open, ping: prompt }));
+    let ping = prompt;
+    const store = storeOver(() => ({ open, ping: () => ping() }));
     await clock.passing(store.acquire('taken', 'rival', 60 * minute));
     /** Resolves to the outcome, and to its time in tenths of a second. */
     const afterRest = async (name: string) => {
@@ -72,8 +73,10 @@ for (const [kind, storeOver, idleTime] of [
     };
     assert.deepEqual(await afterRest('free'), [true, 3]);
     assert.deepEqual(await afterRest('taken'), [false, 3]);
-    open = never;
-    assert.deepEqual(await afterRest('free'), ['ERR_DLOCK_STORE', 10]);
+    open = () => pause(2_000);
+    assert.deepEqual(await afterRest('free'), [true, 20]);
+    open = ping = never;
+    assert.deepEqual(await afterRest('free'), ['ERR_DLOCK_STORE', 30]);
   });
 
   test(`${kind}: acquireAll gets free locks, however much of its wait the login takes`, async () => {
