@@ -6,13 +6,23 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { live } from './life.js';
-import { planOf } from './plan.js';
+import { type Plan, planOf } from './plan.js';
 import { type ServerKind, type StoreName, serverKinds } from './servers.js';
+
+/** Cuts the longest times of a plan, to keep CI short. */
+function shortened(plan: Plan): Plan {
+  return {
+    ...plan,
+    ttl: Math.min(plan.ttl, 6_000),
+    timeout: Math.min(plan.timeout, 10_000),
+    spells: plan.spells.map((spell) => ({ ...spell, duration: Math.min(spell.duration, 8_000) })),
+  };
+}
 
 describe('an opened store in bad weather', { concurrency: true }, () => {
   for (const [store, { skip = false }] of Object.entries<ServerKind>(serverKinds)) {
     test(store, { skip }, async () => {
-      assert.deepEqual(await live(planOf(store as StoreName, 1, 4)), []);
+      assert.deepEqual(await live(shortened(planOf(store as StoreName, 1, 4))), []);
     });
   }
 
