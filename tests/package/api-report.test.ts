@@ -7,7 +7,12 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { Extractor, ExtractorConfig, type ExtractorMessage } from '@microsoft/api-extractor';
+import {
+  CompilerState,
+  Extractor,
+  ExtractorConfig,
+  type ExtractorMessage,
+} from '@microsoft/api-extractor';
 import subpaths from '../../subpaths.json' with { type: 'json' };
 import { repository } from './consumer.js';
 
@@ -17,50 +22,62 @@ if (isWritten) await mkdir(folder, { recursive: true });
 const temporary = await mkdtemp(join(tmpdir(), 'dlock-api-'));
 after(() => rm(temporary, { recursive: true }));
 
-for (const subpath of Object.keys(subpaths)) {
-  const entry = subpath.slice(2) || 'index';
-  const report = `${entry}.api.md`;
+const entries = Object.keys(subpaths).map((subpath) => subpath.slice(2) || 'index');
+const typesOf = (entry: string) => join(repository, 'dist', `${entry}.d.ts`);
 
-  test(`api/${report} lists all exports`, () => {
-    const configObject = {
-      projectFolder: repository,
-      mainEntryPointFilePath: join(repository, 'dist', `${entry}.d.ts`),
-      newlineKind: 'lf' as const,
-      compiler: {
-        // Compiles like a user's project: with the built core, not its source.
-        overrideTsconfig: {
-          compilerOptions: {
-            target: 'ES2022',
-            lib: ['ES2022', 'ESNext.Disposable'],
-            module: 'NodeNext',
-            types: ['node'],
-            strict: true,
-            skipLibCheck: true,
-          },
+function configOf(entry: string): ExtractorConfig {
+  const configObject = {
+    projectFolder: repository,
+    mainEntryPointFilePath: typesOf(entry),
+    newlineKind: 'lf' as const,
+    compiler: {
+      // Compiles like a user's project: with the built core, not its source.
+      overrideTsconfig: {
+        compilerOptions: {
+          target: 'ES2022',
+          lib: ['ES2022', 'ESNext.Disposable'],
+          module: 'NodeNext',
+          types: ['node'],
+          strict: true,
+          skipLibCheck: true,
         },
       },
-      apiReport: {
-        enabled: true,
-        reportFolder: folder,
-        reportTempFolder: temporary,
-        reportFileName: report,
-        // Shows what a store inherits from classes and interfaces that are not exported themselves.
-        includeForgottenExports: true,
-      },
-      docModel: { enabled: false },
-      dtsRollup: { enabled: false },
-    };
-    const config = ExtractorConfig.prepare({
-      configObject,
-      configObjectFullPath: undefined,
-      packageJsonFullPath: join(repository, 'package.json'),
-    });
+    },
+    apiReport: {
+      enabled: true,
+      reportFolder: folder,
+      reportTempFolder: temporary,
+      reportFileName: `${entry}.api.md`,
+      // Shows what a store inherits from classes and interfaces that are not exported themselves.
+      includeForgottenExports: true,
+    },
+    docModel: { enabled: false },
+    dtsRollup: { enabled: false },
+  };
+  return ExtractorConfig.prepare({
+    configObject,
+    configObjectFullPath: undefined,
+    packageJsonFullPath: join(repository, 'package.json'),
+  });
+}
+
+// One compilation serves all subpaths.
+const compilerState = CompilerState.create(configOf('index'), {
+  additionalEntryPoints: entries.map(typesOf),
+});
+
+for (const entry of entries) {
+  test(`api/${entry}.api.md lists all exports`, () => {
     const messages: string[] = [];
     const messageCallback = (message: ExtractorMessage) => {
       messages.push(message.text);
       message.handled = true;
     };
-    const result = Extractor.invoke(config, { localBuild: isWritten, messageCallback });
+    const result = Extractor.invoke(configOf(entry), {
+      compilerState,
+      localBuild: isWritten,
+      messageCallback,
+    });
     const isKept = isWritten || !result.apiReportChanged;
     assert.ok(isKept, `It has changed: run \`npm run api\`, and read what that changes`);
     assert.ok(result.succeeded, messages.join('\n'));
