@@ -62,8 +62,8 @@ for (const [kind, storeOver, idleTime] of [
     const store = storeOver(() => ({ open, ping: () => ping() }));
     await clock.passing(store.acquire('taken', 'rival', 60 * minute));
     /** Resolves to the outcome, and to its time in tenths of a second. */
-    const afterRest = async (name: string) => {
-      await clock.advance(minute);
+    const afterRest = async (name: string, rest = minute) => {
+      await clock.advance(rest);
       const start = elapsed();
       const outcome = locked(store, name, () => {}, { wait: 50 }).then(
         ({ ran }) => ran,
@@ -75,8 +75,12 @@ for (const [kind, storeOver, idleTime] of [
     assert.deepEqual(await afterRest('taken'), [false, 3]);
     open = () => pause(2_000);
     assert.deepEqual(await afterRest('free'), [true, 20]);
-    open = ping = never;
+    open = never;
+    // Unlike a pool, this store still has its old client.
+    if (kind === 'client') assert.deepEqual(await afterRest('free'), [true, 25]);
+    ping = never;
     assert.deepEqual(await afterRest('free'), ['ERR_DLOCK_STORE', 30]);
+    assert.deepEqual(await afterRest('free', 100), ['ERR_DLOCK_STORE', 0], 'while the login hangs');
   });
 
   test(`${kind}: acquireAll gets free locks, however much of its wait the login takes`, async () => {

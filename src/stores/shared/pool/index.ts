@@ -131,9 +131,11 @@ export class Pool<Connection extends PooledConnection> {
     void outsideCallers(() => this.#open()).then(() => this.#idle[0]?.doubt());
   }
 
-  /** See `LockCounter`. */
+  /** See `LockCounter`. A login that hangs is an outage, in which callers keep to their `wait`. */
   isResting(): boolean {
-    return this.#isResting;
+    const hangs = ({ state, createdAt }: Member<Connection>) =>
+      state === 'opening' && clock.monotonic() - createdAt > slowestLogin;
+    return this.#isResting && ![...this.#members].some(hangs);
   }
 
   /** Announces the renewal of a lease with this ttl, in milliseconds. */
