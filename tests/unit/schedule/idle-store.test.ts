@@ -36,8 +36,8 @@ function withClient(dial: Dial) {
   });
 }
 
-function withPool(dial: Dial) {
-  const pool = new Pool(dial, { ...sqlSizes(2), timeout: 5_000, connectTimeout: 10_000 });
+function withPool(dial: Dial, connectTimeout = 10_000) {
+  const pool = new Pool(dial, { ...sqlSizes(2), timeout: 5_000, connectTimeout });
   return new ManagedStore(permanent({ store: after(() => pool.use(({ ping }) => ping())), pool }));
 }
 
@@ -109,5 +109,19 @@ for (const [kind, storeOver, idleTime] of [
   test(`${kind}: logins that hang until just before the due time do not delay the job`, () => {
     const open = () => (elapsed() > -10_000 && elapsed() < -300 ? never() : prompt());
     return assertPunctual(storeOver(() => ({ open, ping: prompt })));
+  });
+}
+
+for (const [fate, rest] of [
+  ['still hangs', 12_000],
+  ['has timed out', 25_000],
+] as const) {
+  test(`a short wait outlasts a pool's login, although one from before the idle time ${fate}`, async () => {
+    let logins = 0;
+    const open = () => (++logins === 1 ? never() : pause(300));
+    const store = withPool(() => ({ open, ping: prompt }), 20_000);
+    await clock.passing(store.acquire('first', 'token', 1_000));
+    await clock.advance(rest);
+    assert.ok((await clock.passing(locked(store, 'free', () => {}, { wait: 50 }))).ran);
   });
 }

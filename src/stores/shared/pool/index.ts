@@ -58,6 +58,7 @@ export class Pool<Connection extends PooledConnection> {
   /** Whether the pool has closed its last connection because that was idle, and no login has ended since. */
   #isResting = false;
   /** The times are those of the monotonic clock. */
+  #shrunkAt = -Infinity;
   #askedAt = -Infinity;
   #refusesUntil = -Infinity;
   #isClosed = false;
@@ -133,8 +134,8 @@ export class Pool<Connection extends PooledConnection> {
 
   /** See `LockCounter`. A login that hangs is an outage, in which callers keep to their `wait`. */
   isResting(): boolean {
-    const hangs = ({ state, createdAt }: Member<Connection>) =>
-      state === 'opening' && clock.monotonic() - createdAt > slowestLogin;
+    const hangs = ({ createdAt }: Member<Connection>) =>
+      createdAt >= this.#shrunkAt && clock.monotonic() - createdAt > slowestLogin;
     return this.#isResting && ![...this.#members].some(hangs);
   }
 
@@ -294,7 +295,8 @@ export class Pool<Connection extends PooledConnection> {
       this.#release(member);
       this.#grow('answered');
     } catch (error) {
-      this.#isResting = false;
+      // A login from before the rest says nothing about the server now.
+      if (member.createdAt >= this.#shrunkAt) this.#isResting = false;
       this.#refusals.refused(error);
       // An earlier login may have got the server's last place.
       const oldest = [...this.#members].find(({ state }) => state === 'opening');
@@ -366,6 +368,7 @@ export class Pool<Connection extends PooledConnection> {
       }
       void this.#drop(this.#idle[0], 'goodbye');
       this.#isResting = !this.isConnected;
+      this.#shrunkAt = clock.monotonic();
     }
   }
 
