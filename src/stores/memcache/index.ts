@@ -11,17 +11,11 @@ import { checkClient } from '../shared/clients.js';
 import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
 import { ownerRecord } from '../shared/owner.js';
 import { checkMarkedRequest } from '../shared/requests.js';
-import {
-  checkServers,
-  type Item,
-  Items,
-  lifetimeOf,
-  type MemcacheClient,
-  maxRounds,
-  maxSeconds,
-} from './items.js';
+import type { MemcacheClient } from './exchange.js';
+import { checkServers, type Item, Items, lifetimeOf, maxRounds, maxSeconds } from './items.js';
 import { lockKey, ownerKey, prefixes } from './keys.js';
 import { Queues } from './queues.js';
+import { ReopenedConnections } from './reopened.js';
 import { idOf, reservationFor } from './snapshot.js';
 
 export type { MemcacheClient };
@@ -56,6 +50,7 @@ export class MemcacheStore implements LockStore {
   readonly #items: Items;
   readonly #prefix: string;
   readonly #queues: Queues;
+  readonly #reopened: ReopenedConnections;
 
   /**
    * @throws TypeError or RangeError for another client, for one with several servers, or for invalid
@@ -78,27 +73,28 @@ export class MemcacheStore implements LockStore {
     this.#client = client;
     this.#items = new Items(client);
     this.#queues = new Queues(this.#items, prefix);
+    this.#reopened = ReopenedConnections.of(client);
   }
 
   async acquire(name: string, token: string, ttl: number, patience = 0): Promise<Attempt> {
     checkMarkedRequest('acquire', token, ttl);
     checkServers(this.#client);
     const key = lockKey(this.#prefix, name);
-    const take = (seen?: Item) => this.#items.put(key, token, lifetimeOf(ttl), seen);
+    const take = (seen?: Item) => this.#items.hold(key, token, lifetimeOf(ttl), seen);
     const id = idOf(token);
     // If others wait, a free lock is usually reserved or left to another process. So a waiting process first looks.
     const isAwaited = patience > 0 && this.#queues.isAwaited(name);
-    if (!isAwaited && (await take())) return { granted: true };
+    if (!isAwaited && (await take())) return this.#grant(token, ttl);
     let refusal: Attempt | undefined;
     for (let round = 0; round < maxRounds; round++) {
       const seen = await this.#queues.read(name);
       const { lock } = seen;
-      if (lock?.value === token) return { granted: true };
+      if (lock?.value === token) return this.#grant(token, ttl);
       const mayTake = lock
         ? lock.value === reservationFor(id)
         : !isAwaited || this.#queues.mayTake(id, seen);
       if (mayTake) {
-        if (await take(lock)) return { granted: true };
+        if (await take(lock)) return this.#grant(token, ttl);
         continue;
       }
       const retryAfter = lock ? undefined : retryIfFree;
@@ -108,6 +104,11 @@ export class MemcacheStore implements LockStore {
       if (place) return { ...refusal, ...place };
     }
     return refusal ?? unsettled();
+  }
+
+  #grant(token: string, ttl: number): Attempt {
+    this.#reopened.held(token, ttl);
+    return { granted: true };
   }
 
   async extend(
@@ -124,18 +125,21 @@ export class MemcacheStore implements LockStore {
     if (record)
       this.#items.set(ownerKey(this.#prefix, idOf(token)), record, lifetimeOf(ttl)).catch(() => {});
     for (let round = 0; round < maxRounds; round++) {
-      const { [key]: lock } = await this.#items.get(key);
+      const { [key]: lock } = await this.#items.getHeld(key);
       if (lock?.value !== token) return false;
-      if (await this.#items.put(key, token, lifetimeOf(ttl), lock)) return true;
+      if (!(await this.#items.hold(key, token, lifetimeOf(ttl), lock))) continue;
+      this.#reopened.held(token, ttl);
+      return true;
     }
     return unsettled();
   }
 
   async release(name: string, token: string, heir = ''): Promise<boolean> {
     checkMarkedRequest('release', token, 0);
+    this.#reopened.released(token);
     const id = idOf(token);
     for (let round = 0; round < maxRounds; round++) {
-      const seen = await this.#queues.read(name);
+      const seen = await this.#queues.readHeld(name);
       const isOurs = seen.lock?.value === token;
       if (isOurs || seen.lock?.value === reservationFor(id)) {
         if (!(await this.#queues.handOver(name, seen, heir))) continue;

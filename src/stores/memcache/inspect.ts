@@ -11,7 +11,8 @@ import {
   type LockStatus,
 } from '../shared/inspect.js';
 import { runExclusive } from '../shared/keyed-mutex.js';
-import { Items, type MemcacheClient } from './items.js';
+import type { MemcacheClient } from './exchange.js';
+import { Items } from './items.js';
 import { lockKey, ownerKey, queueKey } from './keys.js';
 import { idOf, readSnapshot } from './snapshot.js';
 

@@ -1,22 +1,7 @@
 /** Reads and writes items in Memcached, by its text protocol (protocol.txt). */
 
-import { type Corkable, corkForNow } from '../shared/cork.js';
-import { unexpected } from '../shared/replies.js';
-
-/** The part of a memcache-client that the store needs. */
-export interface MemcacheClient {
-  /** The options that the client was created with. They must name a single server. */
-  readonly options?: { readonly server?: unknown } | undefined;
-  /**
-   * Sends the command that `write` writes. Resolves to the words of the reply, or for `gets` to the items by key;
-   * rejects if the reply is a refusal or an error, with the words in `cmdTokens`.
-   */
-  xsend(write: (connection?: MemcacheConnection) => void): Promise<unknown>;
-}
-
-interface MemcacheConnection extends Corkable {
-  write(text: string): unknown;
-}
+import { Exchange, type MemcacheClient, outOfStep, wordsOf } from './exchange.js';
+import { ReopenedConnections } from './reopened.js';
 
 export interface Item {
   readonly value: unknown;
@@ -37,32 +22,42 @@ export const expired = maxSeconds + 1;
 export const maxRounds = 10;
 
 /** The replies that mean that the server did not change the item. */
-const refusals = {
-  set: [] as string[],
+const refusals: Record<string, string[]> = {
   add: ['NOT_STORED'],
   append: ['NOT_STORED'],
   cas: ['EXISTS', 'NOT_FOUND'],
 };
 
+/** No item has this cas number, so a `cas` with it changes nothing. */
+const unusedCas = ` ${Number.MAX_SAFE_INTEGER}`;
+
 export class Items {
   readonly #client: MemcacheClient;
+  readonly #reopened: ReopenedConnections;
 
   constructor(client: MemcacheClient) {
     this.#client = client;
+    this.#reopened = ReopenedConnections.of(client);
   }
 
   /** Resolves to the items that exist, by key. */
-  async get(...keys: string[]): Promise<Record<string, Item>> {
-    const items = (await this.#send(`gets ${keys.join(' ')}`)) as Record<string, Item>;
-    const found = Object.keys(items);
-    if (Array.isArray(items) || !found.every((key) => keys.includes(key))) throw unexpected(items);
-    for (const key of found) {
-      const casUniq = String(items[key]?.casUniq);
-      if (!/^[1-9]\d*$/.test(casUniq)) {
-        throw new Error(`Memcached gave the cas number ${casUniq}; does the server run with -C?`);
-      }
+  get(...keys: string[]): Promise<Record<string, Item>> {
+    return itemsOf(this.#gets(keys), keys);
+  }
+
+  /**
+   * Like `get`, for a holder whose lease ends if the item `lock` is missing. On a shared connection, an empty reply may be
+   * a cache miss of the application, and so may the next one. So a `cas` must confirm it, whose reply looks different.
+   */
+  async getHeld(lock: string, keys = [lock]): Promise<Record<string, Item>> {
+    for (let round = 0; round < maxRounds; round++) {
+      const read = this.#gets(keys);
+      const items = await itemsOf(read, keys);
+      if (items[lock] || !read.isShared) return items;
+      const probe = this.#write('cas', lock, '-', expired, unusedCas);
+      if ((await wordOf(probe)) === 'NOT_FOUND') return items;
     }
-    return items;
+    throw outOfStep();
   }
 
   /**
@@ -71,50 +66,85 @@ export class Items {
    *
    * @param lifetime in seconds; see `expired`.
    */
-  put(key: string, value: string, lifetime: number, seen?: Item): Promise<boolean> {
-    if (!seen) return this.#store('add', key, value, lifetime);
-    return this.#store('cas', key, value, lifetime, ` ${seen.casUniq}`);
+  async put(key: string, value: string, lifetime: number, seen?: Item): Promise<boolean> {
+    return (await wordOf(this.#put(key, value, lifetime, seen))) === 'STORED';
+  }
+
+  /**
+   * Like `put`, for a grant or a renewal. STORED names no key, so on a shared connection only the item itself proves the
+   * write. If this resolves to false, the item may have been written nevertheless.
+   */
+  async hold(key: string, token: string, lifetime: number, seen?: Item): Promise<boolean> {
+    const write = this.#put(key, token, lifetime, seen);
+    if ((await wordOf(write)) !== 'STORED') return false;
+    if (!write.isShared) return true;
+    const { [key]: lock } = await this.get(key);
+    return lock?.value === token && lock.casUniq !== seen?.casUniq;
   }
 
   /** Writes an item in any case. */
-  set(key: string, value: string, lifetime: number): Promise<boolean> {
-    return this.#store('set', key, value, lifetime);
+  async set(key: string, value: string, lifetime: number): Promise<void> {
+    await wordOf(this.#write('set', key, value, lifetime));
   }
 
   /** Appends text to an item, even if it has changed, and keeps its lifetime. Resolves to false if there is none. */
-  append(key: string, text: string): Promise<boolean> {
-    return this.#store('append', key, text, 0);
+  async append(key: string, text: string): Promise<boolean> {
+    return (await wordOf(this.#write('append', key, text, 0))) === 'STORED';
   }
 
-  async #store(
-    command: keyof typeof refusals,
-    key: string,
-    value: string,
-    lifetime: number,
-    unique = '',
-  ): Promise<boolean> {
-    let word: unknown;
-    try {
-      const size = Buffer.byteLength(value);
-      const text = `${command} ${key} 0 ${lifetime} ${size}${unique}\r\n${value}`;
-      [word] = (await this.#send(text)) as string[];
-    } catch (error) {
-      [word] = (error as { cmdTokens?: string[] }).cmdTokens ?? [];
-      if (!refusals[command].includes(String(word))) throw error;
-      return false;
+  #put(key: string, value: string, lifetime: number, seen?: Item): Exchange {
+    if (!seen) return this.#write('add', key, value, lifetime);
+    return this.#write('cas', key, value, lifetime, ` ${seen.casUniq}`);
+  }
+
+  #write(command: string, key: string, value: string, lifetime: number, unique = ''): Exchange {
+    return this.#send(
+      command,
+      `${key} 0 ${lifetime} ${Buffer.byteLength(value)}${unique}\r\n${value}`,
+    );
+  }
+
+  #gets(keys: string[]): Exchange {
+    return this.#send('gets', keys.join(' '));
+  }
+
+  #send(command: string, rest: string): Exchange {
+    return new Exchange(this.#client, command, rest, this.#reopened.sending());
+  }
+}
+
+async function itemsOf(read: Exchange, keys: string[]): Promise<Record<string, Item>> {
+  let items: Record<string, Item>;
+  try {
+    items = (await read.reply) as Record<string, Item>;
+  } catch (error) {
+    throw read.explained(error);
+  }
+  const found = Object.keys(items);
+  if (Array.isArray(items) || !found.every((key) => keys.includes(key)))
+    throw read.unexpected(items);
+  for (const key of found) {
+    const casUniq = String(items[key]?.casUniq);
+    if (!/^[1-9]\d*$/.test(casUniq)) {
+      throw new Error(`Memcached gave the cas number ${casUniq}; does the server run with -C?`);
     }
-    if (word !== 'STORED') throw unexpected(word);
-    return true;
   }
+  return items;
+}
 
-  /** Commands of the same tick leave in shared packets. The client itself would send each in a packet of its own. */
-  #send(command: string): Promise<unknown> {
-    return this.#client.xsend((connection) => {
-      if (!connection) throw new Error('not connected');
-      corkForNow(connection);
-      connection.write(`${command}\r\n`);
-    });
+/** Resolves to STORED, or to one of the command's refusals. */
+async function wordOf(write: Exchange): Promise<string> {
+  let reply: unknown;
+  try {
+    reply = await write.reply;
+  } catch (error) {
+    const [word = ''] = wordsOf(error);
+    if (refusals[write.command]?.includes(word)) return word;
+    throw write.explained(error);
   }
+  if (!Array.isArray(reply)) throw write.unexpected(reply);
+  if (reply[0] !== 'STORED') throw write.unexpected(reply[0]);
+  return 'STORED';
 }
 
 /**

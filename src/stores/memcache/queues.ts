@@ -56,6 +56,13 @@ export class Queues {
     return readSnapshot(items[lock], items[queue]);
   }
 
+  /** Like `read`, for a token that may hold the lock: see `Items.getHeld`. */
+  async readHeld(name: string): Promise<Snapshot> {
+    const [lock, queue] = this.#keys(name);
+    const items = await this.#items.getHeld(lock, [queue, lock]);
+    return readSnapshot(items[lock], items[queue]);
+  }
+
   /** Whether others were waiting for the lock when this process last looked. */
   isAwaited(name: string): boolean {
     return this.#awaited.has(name);

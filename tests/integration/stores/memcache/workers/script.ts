@@ -1,0 +1,53 @@
+/** Scripts that must end after `client.shutdown()`, and leaders that must not. Arguments: server, story, name of a lock. */
+import assert from 'node:assert/strict';
+import { subscribe } from 'node:diagnostics_channel';
+import { acquire, lead, locked, tryAcquire } from 'dlock-js';
+import { MemcacheStore } from 'dlock-js/memcache';
+import { MemcacheClient } from 'memcache-client';
+
+const [server = '', story = '', name = ''] = process.argv.slice(2);
+const client = new MemcacheClient({ server, connectTimeout: 2_000 });
+const store = new MemcacheStore(client);
+const free = `${name}-free`;
+const warmUp = () => locked(store, free, () => {});
+
+async function abortAndShutDown(take: typeof tryAcquire, lock: string) {
+  const controller = new AbortController();
+  const taken = take(store, lock, { signal: controller.signal });
+  controller.abort();
+  await assert.rejects(taken, { name: 'AbortError' });
+  client.shutdown();
+}
+
+async function leadIdly() {
+  subscribe('dlock:renewed', () => process.send?.('renewed'));
+  const idle = async () => {
+    await locked(new MemcacheStore(client), free, () => {});
+    await new Promise(() => {});
+  };
+  await lead(store, name, idle, { ttl: '6s' });
+}
+
+const stories: Record<string, () => Promise<void>> = {
+  async 'a wait runs out'() {
+    await assert.rejects(acquire(store, name, { wait: '1s' }));
+    client.shutdown();
+  },
+  'a wait is aborted while its request is in flight': () =>
+    warmUp().then(() => abortAndShutDown(acquire, name)),
+  'a wait is aborted while its grant is in flight': () =>
+    warmUp().then(() => abortAndShutDown(acquire, free)),
+  'a try is aborted while the client connects': () => abortAndShutDown(tryAcquire, name),
+  async 'the release follows the shutdown'() {
+    const lease = await acquire(store, free);
+    client.shutdown();
+    assert.equal(await lease.release(), true);
+  },
+  'a leader': leadIdly,
+  async 'a leader on a reopened connection'() {
+    await warmUp();
+    client.shutdown();
+    await leadIdly();
+  },
+};
+await (stories[story] ?? assert.fail(`there is no story "${story}"`))();
