@@ -78,15 +78,24 @@ export class MysqlConnection implements SqlConnection {
   /**
    * Also limits the time of statements, which would otherwise outlive their connection. The store repeats a statement
    * that has met a locked row. Only MariaDB can end a write that is slow for another reason, and reads the comment.
+   *
+   * Turns autocommit on, since the server's default may be off.
    */
   async ping(): Promise<void> {
     const seconds = Math.ceil(this.#settings.timeout / 1_000);
     const waits = `innodb_lock_wait_timeout = 1, lock_wait_timeout = ${seconds}`;
+    const limits = `${waits} /*M! , max_statement_time = ${seconds + 0.5} */`;
+    if (!(await this.#set(`autocommit = 1, ${limits}`))) await this.#set('autocommit = 1');
+  }
+
+  /** Resolves to false if the settings are refused, as by some proxies. */
+  async #set(settings: string): Promise<boolean> {
     try {
-      await this.#client.query(`SET ${waits} /*M! , max_statement_time = ${seconds + 0.5} */`);
+      await this.#client.query(`SET ${settings}`);
+      return true;
     } catch (error) {
-      // A proxy may refuse these settings.
       if (this.judge(error) === 'broken') throw error;
+      return false;
     }
   }
 

@@ -14,7 +14,9 @@ import {
   unpooledExecutor,
 } from '../shared/sql/connections.js';
 import { Stalls } from '../shared/sql/stalls.js';
+import { uncommittedWarning } from '../shared/sql/uncommitted.js';
 import { isAboutTable, isAnswer, isReadOnly } from './errors.js';
+import { isUncommitted } from './results.js';
 
 /** The part of a pool or a connection of `mysql2/promise` or `mariadb` that the store needs. */
 export interface MysqlClient {
@@ -46,7 +48,7 @@ const options = {
  * Writes the values into the statement, which the client would do otherwise. With a `queryFormat`, mysql2 does not know
  * `?`, and a statement cannot override that setting. All values are numbers or hexadecimal hashes.
  */
-function send(client: MysqlSender, text: string, values: unknown[]): Promise<unknown> {
+function sendInlined(client: MysqlSender, text: string, values: unknown[]): Promise<unknown> {
   let index = 0;
   const sql = text.replaceAll('?', () => {
     const value = values[index++];
@@ -56,6 +58,8 @@ function send(client: MysqlSender, text: string, values: unknown[]): Promise<unk
   });
   return client.query({ sql, ...options }, []);
 }
+
+type Send = typeof sendInlined;
 
 interface PooledConnection extends MysqlClient {
   release(): unknown;
@@ -93,15 +97,28 @@ export function accessTo(
   client: MysqlClient | Query | OwnPool<MysqlSender>,
   timeout: number,
 ): Access<Query> {
+  const warn = uncommittedWarning(
+    'MysqlStore',
+    'Turn autocommit on, and make sure that each BEGIN is followed by COMMIT or ROLLBACK before the store gets the connection',
+  );
+  const checked = (answer: unknown, connection?: MysqlSender) => {
+    if (isUncommitted(answer, connection)) warn();
+    return answer;
+  };
+  const send: Send = async (connection, sql, values) =>
+    checked(await sendInlined(connection, sql, values), connection);
   if (isOwnPool(client)) {
     return accessToOwnPool(client, (sql, values) => client.use((each) => send(each, sql, values)));
   }
   const limit = deadAfter(timeout);
   if (typeof client !== 'function') checkClient('mysql2/promise or mariadb', client);
-  if (Object(client).getConnection) return accessToPool(client as never, timeout);
+  if (Object(client).getConnection) return accessToPool(client as never, timeout, send);
   const unpooled = (ask: Query) =>
     unpooledExecutor(ask, isReadOnly, 'a pool of mysql2/promise or mariadb');
-  if (typeof client === 'function') return unpooled(throughFunction(client, limit));
+  if (typeof client === 'function') {
+    const ask = throughFunction(client, limit);
+    return unpooled((sql, values) => ask(sql, values).then(checked));
+  }
   return { ...unpooled((sql, values) => send(client, sql, values)), connections: 1 };
 }
 
@@ -115,7 +132,7 @@ const replacementPause = 200;
  * Destroys connections on which a statement fails or gets no answer. The pools do not do that: they wait for a
  * connection whose server has vanished, and that of mariadb keeps connections to a server that has become read-only.
  */
-function accessToPool(pool: Pool, timeout: number): Access<Query> {
+function accessToPool(pool: Pool, timeout: number, send: Send): Access<Query> {
   const stalls = new Stalls(timeout / 2);
   let replaceAt = -Infinity;
   /** If every statement fails, new connections would keep the server and the pool busy. */

@@ -10,13 +10,28 @@ export function valuesOf(answer: unknown): string[] {
 }
 
 /**
+ * Whether the statement has left a transaction open. mysql2 has the server's status in the result of a write, which
+ * some query builders pass on. mariadb has it in the connection.
+ */
+export function isUncommitted(answer: unknown, connection?: object): boolean {
+  const inTransaction = 1;
+  const status = headerOf(answer).serverStatus ?? Object(connection).info?.status;
+  return (Number(status) & inTransaction) !== 0;
+}
+
+/** mysql2, and Knex and Drizzle over it, return the result of a write in an array. */
+function headerOf(answer: unknown): Partial<Record<string, unknown>> {
+  return Object(Array.isArray(answer) ? answer[0] : answer);
+}
+
+/**
  * Reads the LAST_INSERT_ID from a result. It is a number, a BigInt or text, depending on the settings of the client.
- * mysql2, and Knex and Drizzle over it, return the result in an array. Kysely leaves out an `insertId` of 0.
+ * Kysely leaves out an `insertId` of 0.
  *
  * @throws TypeError for a result without one.
  */
 export function insertIdOf(answer: unknown): number {
-  const { insertId, numAffectedRows } = Object(Array.isArray(answer) ? answer[0] : answer);
+  const { insertId, numAffectedRows } = headerOf(answer);
   const id = Number(insertId ?? (numAffectedRows === undefined ? NaN : 0));
   if (Number.isSafeInteger(id) && id >= 0) return id;
   throw new TypeError(`the query returned no insertId but ${String(insertId)}`);

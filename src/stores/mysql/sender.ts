@@ -65,7 +65,10 @@ export class Sender {
 
   /** An error that shows how to create the table. It keeps `errno`, which programs may check. */
   #missing(cause: unknown): Error {
-    const message = `there is no table ${this.#table}; create it with\n${schema(this.#table)}`;
+    const ifElsewhere = this.#table.includes('.')
+      ? ''
+      : `if it is in another database, set the option table to DATABASE.${this.#table}; otherwise `;
+    const message = `there is no table ${this.#table}; ${ifElsewhere}create it with\n${schema(this.#table)}`;
     return Object.assign(new Error(message, { cause }), { errno: noSuchTable });
   }
 

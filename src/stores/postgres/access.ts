@@ -10,6 +10,8 @@ import {
   throughFunction,
   unpooledExecutor,
 } from '../shared/sql/connections.js';
+import { uncommittedWarning } from '../shared/sql/uncommitted.js';
+import { isInTransaction } from './borrower.js';
 import type {
   PGliteClient,
   PgClient,
@@ -71,6 +73,12 @@ function accessOf(client: PostgresClient | OwnPool<PgSender>, timeout: number): 
 
 const pool = 'a pool of pg';
 
+const newWarning = () =>
+  uncommittedWarning(
+    'PostgresStore',
+    'Make sure that each BEGIN is followed by COMMIT or ROLLBACK before the store gets the connection, or give the store a pool of its own',
+  );
+
 const accesses = {
   pg(client: PgClient, timeout: number): PostgresAccess {
     const limit = deadAfter(timeout);
@@ -78,7 +86,10 @@ const accesses = {
     // The operator `in` would miss a pool behind a Proxy that creates it on first use.
     if (!pool.Client) return accessToSingle(client as SinglePgClient, limit);
     const openListener = listenerOfPg(() => new pool.Client(pool.options));
-    return Object.assign(throughPgPool(pool, timeout), { openListener, usesOneDatabase: true });
+    return Object.assign(throughPgPool(pool, timeout, newWarning()), {
+      openListener,
+      usesOneDatabase: true,
+    });
   },
   postgres(sql: PostgresJsClient): PostgresAccess {
     return {
@@ -88,8 +99,13 @@ const accesses = {
     };
   },
   pglite(client: PGliteClient): PostgresAccess {
+    const warn = newWarning();
     return {
-      query: (text, values) => client.query(text, values),
+      async query(text, values) {
+        const result = await client.query(text, values);
+        if (client.isInTransaction?.()) warn();
+        return result;
+      },
       obstacle: () => undefined,
       openListener: (events) => listenerOfPGlite(client, events),
       usesOneDatabase: true,
@@ -108,7 +124,12 @@ interface SinglePgClient extends PgClient {
 /** Cancels nothing: by the time a cancel request arrives, the connection may be running a statement of the application. */
 function accessToSingle(client: SinglePgClient, limit: number): PostgresAccess {
   const Client = client.constructor as PgPool['Client'];
-  const query = preparing((statement) => client.query({ ...statement, query_timeout: limit }));
+  const warn = newWarning();
+  const query = preparing(async (statement) => {
+    const result = await client.query({ ...statement, query_timeout: limit });
+    if (isInTransaction(client)) warn();
+    return result;
+  });
   // A client of pg warns if it gets a statement while another is in flight.
   const oneAtATime: PostgresQuery = (...statement) =>
     runExclusive(client, () => query(...statement));

@@ -5,27 +5,21 @@ import { within } from '../../base/time-limit.js';
 import { deadAfter } from '../shared/pool/connection.js';
 import type { Access } from '../shared/sql/connections.js';
 import { Stalls } from '../shared/sql/stalls.js';
+import { Borrower, isInTransaction, type LendingPool, type Lent } from './borrower.js';
 import { type CancellingClient, cancelStatement, isDirect } from './cancel.js';
 import type { PgClient, PgListener, PostgresQuery } from './clients.js';
 import { isAboutTable, isAnswer } from './errors.js';
 import { type PgSender, preparing } from './prepared.js';
 
 /** A `Pool` of pg, with properties that its types leave out. */
-export interface PgPool extends PgClient {
+export interface PgPool extends PgClient, LendingPool<LentClient> {
   /** The options for its clients, and the class of these. */
   readonly options?: { readonly max?: number; readonly maxUses?: number };
   readonly Client: new (options: unknown) => PgListener & CancellingClient;
-  /** How many requests wait for a connection. */
-  readonly waitingCount?: number;
   readonly _clients?: readonly { readonly _connecting?: boolean }[];
-  connect(): Promise<LentClient>;
 }
 
-interface LentClient extends CancellingClient, PgSender {
-  removeListener(event: 'error', listener: () => void): unknown;
-  /** @param destroy whether the pool closes the connection, instead of lending it again. */
-  release(destroy: boolean): void;
-}
+type LentClient = CancellingClient & PgSender & Lent;
 
 type Statement = Parameters<PgSender['query']>[0];
 
@@ -40,16 +34,26 @@ const direct = new WeakMap<LentClient | PgPool, boolean>();
  */
 const cancelTime = 1_000;
 
-/** @param timeout that of the store, in milliseconds. */
-export function throughPgPool(pool: PgPool, timeout: number): Access<PostgresQuery> {
+/**
+ * @param timeout that of the store, in milliseconds.
+ * @param onUncommitted is called after a statement that has run in a transaction of the application.
+ */
+export function throughPgPool(
+  pool: PgPool,
+  timeout: number,
+  onUncommitted: () => void,
+): Access<PostgresQuery> {
   const limit = deadAfter(timeout);
   const stalls = new Stalls(timeout / 2);
+  const borrower = new Borrower(pool, timeout / 5);
   const waitsForServer = () => stalls.isStalled || pool._clients?.some((each) => each._connecting);
   return {
     query: preparing(async (statement) => {
       try {
         if (hasOwnQuery(pool)) return await pool.query({ ...statement, query_timeout: limit });
-        return await stalls.watch(sendAlone(pool, await pool.connect(), statement, limit));
+        return await borrower.use((client) =>
+          stalls.watch(sendAlone(pool, client, statement, limit, onUncommitted)),
+        );
       } catch (error) {
         // The message of pg for a pool with `connectionTimeoutMillis`.
         const isBusy = reasonOf(error) === 'timeout exceeded when trying to connect';
@@ -79,7 +83,13 @@ function hasOwnQuery(pool: PgPool): boolean {
 }
 
 /** Keeps the connection from the application until the statement has ended, or has been cancelled. */
-async function sendAlone(pool: PgPool, client: LentClient, statement: Statement, limit: number) {
+async function sendAlone(
+  pool: PgPool,
+  client: LentClient,
+  statement: Statement,
+  limit: number,
+  onUncommitted: () => void,
+) {
   // A pool that uses each connection only once is asked as a whole.
   const asked = pool.options?.maxUses === 1 ? pool : client;
   let isLost = false;
@@ -97,6 +107,7 @@ async function sendAlone(pool: PgPool, client: LentClient, statement: Statement,
     // Overrides the application's `query_timeout`, from pg 8.13 on. Older versions have no limit for one statement.
     const sent = client.query({ ...statement, query_timeout: Math.min(2 * limit, longestTimer) });
     const result = await within(limit, 'no answer', sent, 'idle');
+    if (isInTransaction(client)) onUncommitted();
     giveBack(false);
     return result;
   } catch (error) {

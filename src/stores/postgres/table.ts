@@ -138,7 +138,10 @@ export class Table {
 
   /** An error that shows how to create the table. It keeps the code, which programs may check. */
   #missing(cause: unknown): Error {
-    const how = `create it, for example in a migration:\n${createTable(this.#name)};`;
+    const ifElsewhere = this.#name.includes('.')
+      ? ''
+      : `if it is in another schema, set the option table to SCHEMA.${this.#name.replaceAll('"', '')}; otherwise `;
+    const how = `${ifElsewhere}create it, for example in a migration:\n${createTable(this.#name)};`;
     const error = new Error(`there is no table ${this.#name} on the search_path; ${how}`, {
       cause,
     });

@@ -356,7 +356,7 @@ test('mysql: if the table is missing, the error shows how to create it', async (
     assert.ok(error instanceof StoreError);
     assert.match(
       error.message,
-      /there is no table our_locks; create it with\nCREATE TABLE `our_locks`/,
+      /there is no table our_locks; .* create it with\nCREATE TABLE `our_locks`/,
     );
     return true;
   });

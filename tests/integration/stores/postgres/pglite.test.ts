@@ -31,6 +31,18 @@ testStore({
   create: () => ({ store: new PostgresStore(database), other: new PostgresStore(database) }),
 });
 
+test('the store warns within an open transaction, but not between two calls of transaction()', async (t) => {
+  const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
+  const store = new PostgresStore(database);
+  const transaction = () => database.transaction((each) => each.query('SELECT 1'));
+  const take = (name: string) => store.acquire(name, 'ours', 1_000);
+  await Promise.all([transaction(), store.extend('between', 'ours', 1_000), transaction()]);
+  assert.equal(warnings.callCount(), 0);
+  await database.query('BEGIN');
+  await take('within').finally(() => database.query('ROLLBACK'));
+  assert.match(`${warnings.calls[0]?.arguments[0]}`, /open transaction/);
+});
+
 describe('the client of a PostgresStore', () => {
   const wrong: Record<string, unknown> = {
     'a URL': 'postgres://127.0.0.1',

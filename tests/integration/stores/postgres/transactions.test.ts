@@ -1,0 +1,140 @@
+/** A pool of pg to which the application returns connections in the middle of a transaction. */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { after, test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
+import { acquire, once, tryAcquire } from 'dlock-js';
+import { PostgresStore, schema } from 'dlock-js/postgres';
+import { Pool, type PoolConfig } from 'pg';
+import { eventually } from '../../../../src/testing/fixture.js';
+import { passOn, startProxy } from '../../../support/proxy/proxy.js';
+import { openSchema } from '../../../support/servers/postgres.js';
+import { rememberWarnings } from '../../../support/warnings.js';
+
+const database = await openSchema();
+after(() => database[Symbol.asyncDispose]());
+await database.pool.query(schema());
+const witness = new PostgresStore(database.pool);
+const warnings = rememberWarnings();
+const warned = () =>
+  turn().then(() => warnings.filter(({ code }) => code === 'DLOCK_UNCOMMITTED').length);
+const take = (store: PostgresStore) => acquire(store, randomUUID(), { renew: false });
+
+/** @param open how many connections are returned in a transaction. */
+async function application(open: number, config: PoolConfig) {
+  const pool = new Pool({ connectionString: database.url, ...config }).on('error', () => {});
+  const clients = await Promise.all(Array.from({ length: open }, () => pool.connect()));
+  const sessions: { id: string; pid: number }[] = [];
+  for (const client of clients) {
+    await client.query('BEGIN');
+    sessions.push(
+      (await client.query('SELECT txid_current() AS id, pg_backend_pid() AS pid')).rows[0],
+    );
+    client.release();
+  }
+  const store = new PostgresStore(pool, { timeout: '15s' });
+  // `end` waits for a connection that the store has failed to release.
+  return { pool, store, sessions, [Symbol.asyncDispose]: () => pool.end() };
+}
+
+test('the store passes over several transactions, and leaves them open and in their order', async () => {
+  await using app = await application(3, { max: 4 });
+  const lease = await take(app.store);
+  assert.equal(await tryAcquire(witness, lease.name), null);
+  const clients = await Promise.all(app.sessions.map(() => app.pool.connect()));
+  const ids = [];
+  for (const client of clients) {
+    ids.unshift((await client.query('SELECT txid_current() AS id')).rows[0].id);
+    client.release();
+  }
+  assert.deepEqual(
+    ids,
+    app.sessions.map(({ id }) => id),
+  );
+  assert.equal(await warned(), 0);
+});
+
+test('renewals that fill the pool wait for each other, rather than use a transaction', async () => {
+  await using app = await application(1, { max: 2 });
+  const leases = await Promise.all(Array.from({ length: 20 }, () => take(app.store)));
+  await Promise.all(leases.map((lease) => lease.extend()));
+  assert.equal(await warned(), 0);
+});
+
+test('if all connections are in a transaction, requests succeed with one warning', async () => {
+  await using app = await application(3, { max: 3 });
+  await Promise.all(Array.from({ length: 20 }, () => take(app.store)));
+  assert.equal(await warned(), 1);
+});
+
+for (const max of [1, 2]) {
+  test(`a COMMIT that is on its way causes no warning, in a pool of ${max}`, async () => {
+    await using app = await application(1, { max });
+    const client = await app.pool.connect();
+    const committed = client.query('SELECT pg_sleep(0.1); COMMIT');
+    client.release();
+    const lease = await take(app.store);
+    await committed;
+    assert.equal(await tryAcquire(witness, lease.name), null);
+    assert.equal(await warned(), 0);
+  });
+}
+
+test('recordIn causes no warning', async () => {
+  await using app = await application(0, { max: 2 });
+  const { ran } = await once(app.store, randomUUID(), 'today', async (lease, run) => {
+    const client = await app.pool.connect();
+    await client.query('BEGIN');
+    await run.recordIn((text, values) => client.query(text, values));
+    await lease.extend();
+    await client.query('COMMIT').finally(() => client.release());
+  });
+  assert.equal(ran, true);
+  assert.equal(await warned(), 0);
+});
+
+/** A proxy that holds back every connection but the first. */
+async function secondLogin() {
+  const url = new URL(database.url);
+  const links: Parameters<typeof passOn>[0][] = [];
+  const proxy = await startProxy(Number(url.port), (link) => {
+    if (links.push(link) === 1) passOn(link);
+  });
+  url.port = `${proxy.port}`;
+  const link = () =>
+    eventually('a second login', () => links.length > 1).then(() => links[1] ?? assert.fail());
+  return { ...proxy, config: { connectionString: url.href }, link };
+}
+
+test('if a further login fails, the store uses the transaction and warns', async () => {
+  await using login = await secondLogin();
+  await using app = await application(1, login.config);
+  const taken = take(app.store);
+  (await login.link()).cut();
+  await taken;
+  assert.equal(await warned(), 1);
+});
+
+test('if a further login hangs, the store does the same, and returns the late connection', async () => {
+  await using login = await secondLogin();
+  await using app = await application(1, login.config);
+  await take(app.store);
+  assert.equal(await warned(), 1);
+  passOn(await login.link());
+  await eventually('both are idle', () => app.pool.idleCount === 2);
+});
+
+test('the server may end a connection that the store has set aside', async () => {
+  await using login = await secondLogin();
+  await using app = await application(1, login.config);
+  const isEnded = new Promise((resolve) =>
+    app.pool.once('acquire', (client) => client.once('end', () => resolve(true))),
+  );
+  const taken = take(app.store);
+  const link = await login.link();
+  await database.pool.query('SELECT pg_terminate_backend($1)', [app.sessions[0]?.pid]);
+  await isEnded;
+  passOn(link);
+  assert.equal(await tryAcquire(witness, (await taken).name), null);
+  assert.equal(app.pool.totalCount, 1);
+});
