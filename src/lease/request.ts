@@ -255,7 +255,7 @@ function expected<T>(decision: T, answer: unknown, isWhole = true): T {
   throw new TypeError(`unexpected answer ${shown}`);
 }
 
-function noAnswer(store: LockStore, timeout: number): Error {
+export function noAnswer(store: LockStore, timeout: number): Error {
   const known = obstacleOf(store);
   return new Error(`no answer within ${Math.ceil(timeout)} ms${known ? `; ${known}` : ''}`);
 }

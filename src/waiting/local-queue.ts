@@ -14,7 +14,7 @@ import { inBackground } from '../lease/background.js';
 import { HeldLease } from '../lease/lease.js';
 import { type LocalLease, LocalLock, type Successors } from '../lease/local-locks.js';
 import type { ResolvedOptions } from '../lease/options.js';
-import { type Lock, LockRequest, storeErrorOf } from '../lease/request.js';
+import { type Lock, LockRequest, noAnswer, storeErrorOf } from '../lease/request.js';
 import { newToken } from '../lease/token.js';
 import { Waiter, type WaiterEvents } from './waiter.js';
 import { WakeUps } from './wake-ups.js';
@@ -95,7 +95,7 @@ export class LocalQueue implements Successors, WaiterEvents {
       this.#heldUntil >= waiter.since || this.#isFull(Math.min(limit, first.options.limit));
     if (isHeld) waiter.resolve(null);
     else if (!waiter.prolong()) {
-      const cause = new Error(`no answer within ${wait} ms`);
+      const cause = noAnswer(this.#lock.store, wait);
       waiter.reject(storeErrorOf(this.#lock.name, 'acquire', cause));
     }
   }

@@ -88,8 +88,14 @@ export const redis: Backend = {
   async load(url, { prefix, ttl, timeout, owner }) {
     const [database, readTls] = [databaseOf(url), tlsOf(url)];
     const { RedisStore } = await import('../../stores/redis/index.js');
+    /** Its client gets no blocking commands, and is replaced if its connection is dead. */
+    class OwnRedisStore extends RedisStore {
+      override get obstacle(): undefined {
+        return undefined;
+      }
+    }
     const storeOver = (client: RedisClient) =>
-      new RedisStore(client, { prefix, ttl, timeout, owner });
+      new OwnRedisStore(client, { prefix, ttl, timeout, owner });
     const library = await loadClient('redis');
     if (!library.createCluster) throw tooOld('redis', '4');
     if (url.scheme.endsWith('+sentinel') && !library.createSentinel) throw tooOld('redis', '5');

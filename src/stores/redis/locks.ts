@@ -76,6 +76,12 @@ export abstract class RedisLocks implements LockStore {
     return this.#access.isConnected();
   }
 
+  /** @internal */
+  get obstacle(): string | undefined {
+    if (this.connected === false) return undefined;
+    return 'if Redis is up, a blocking command such as BRPOP may occupy the client (give the store a client of its own), or its connection may be dead (reconnect it)';
+  }
+
   async acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {
     if (patience !== undefined) return this.acquireShared(name, token, ttl, 1, patience);
     const [key, args] = this.#prepareAcquire(name, token, ttl);

@@ -90,7 +90,9 @@ describe('a request without an answer', () => {
       assert.equal(store.connected, true);
 
       await server.freeze();
-      await assert.rejects(tryAcquire(store, 'import'), { message: /: no answer within 300 ms$/ });
+      await assert.rejects(tryAcquire(store, 'import'), {
+        message: /: no answer within 300 ms; if Redis is up, a blocking command/,
+      });
       await server.thaw();
 
       await server.kill();
