@@ -1,6 +1,7 @@
 /** The installed package with the real clients, at run time and in TypeScript. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
+import { startMemcached, startRedis } from '../support/servers.js';
 import {
   Consumer,
   nodeOf,
@@ -103,6 +104,19 @@ describe('TypeScript', { concurrency: 2 }, () => {
     const options = { module: 'nodenext', lib: ['ES2022', 'DOM'], types: [] };
     const read = await consumer.compile(['subpaths.mts'], options);
     assert.ok(!read.some((file) => file.includes('@types/node')));
+  });
+
+  test('await using excludes a second process, on clients that are also caches', async () => {
+    await consumer.add('package/consumers/cache-and-lock.ts', 'cache-and-lock.ts');
+    const emit = { noEmit: false, outDir: 'cache', skipLibCheck: true };
+    await consumer.compile(['cache-and-lock.ts'], { module: 'nodenext', ...emit });
+    await using redis = await startRedis();
+    await using memcached = await startMemcached();
+    for (const server of [redis.url, memcached.address]) {
+      const run = (side: string) =>
+        consumer.run('cache/cache-and-lock.js', { args: [server, side] });
+      assert.deepEqual(await Promise.all([run('0'), run('1')]), ['99', '100']);
+    }
   });
 
   for (const { target, version, native } of [

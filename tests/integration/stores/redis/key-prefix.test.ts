@@ -61,6 +61,15 @@ for (const [name, [one, other]] of Object.entries(pairs)) {
   });
 }
 
+test('the same text as keyPrefix and as prefix names two different locks', async () => {
+  await using one = await acquire(new RedisStore(prefixed), 'import');
+  await using other = await acquire(new RedisStore(plain, { prefix: 'tenant:' }), 'import');
+  assert.deepEqual(await plain.mGet(['tenant:dlock:import', 'tenant:import']), [
+    one.token,
+    other.token,
+  ]);
+});
+
 test('3000 random requests by both stores: never more holders than the limit', async (t) => {
   const stores = pairs['keyPrefix of ioredis, then prefix'] as readonly [LockStore, LockStore];
   const lock = 'random';
