@@ -22,11 +22,10 @@ export async function openIoredis(port: number) {
 }
 
 /** Without TCP_NODELAY, 100 requests at once would measure the kernel's delayed acknowledgement. */
+/** It connects for its first command. */
 export async function openMemcached(port: number) {
   const { MemcacheClient } = await import('memcache-client');
-  const client = new MemcacheClient({ server: `${host}:${port}`, noDelay: true });
-  await client.version();
-  return client;
+  return new MemcacheClient({ server: `${host}:${port}`, noDelay: true });
 }
 
 export async function openPg(port: number, max = 10) {

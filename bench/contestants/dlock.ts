@@ -52,7 +52,10 @@ export const dlocks: readonly Contestant[] = [
   }),
   dlock('memcache-client', 'memcached', async (load, { memcached }) => {
     const { MemcacheStore } = await load('memcache');
-    return new MemcacheStore(await openMemcached(memcached));
+    const store = new MemcacheStore(await openMemcached(memcached));
+    // Connects. After any command of the client itself, the store would count it as shared with a cache.
+    await store.extend('connect', 'nobody', 1);
+    return store;
   }),
   dlock('pg', 'postgres', async (load, { postgres, poolSize }) => {
     const { PostgresStore } = await load('postgres');
