@@ -184,7 +184,7 @@ describe('client.shutdown()', { concurrency: true }, () => {
     'a wait runs out',
     'a wait is aborted while its request is in flight',
     'a wait is aborted while its grant is in flight',
-    'a try is aborted while the client connects',
+    'a wait is aborted while the client connects',
     'the release follows the shutdown',
   ]) {
     test(`the script ends if ${story}`, async () => {

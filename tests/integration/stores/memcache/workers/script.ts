@@ -1,7 +1,7 @@
 /** Scripts that must end after `client.shutdown()`, and leaders that must not. Arguments: server, story, name of a lock. */
 import assert from 'node:assert/strict';
 import { subscribe } from 'node:diagnostics_channel';
-import { acquire, lead, locked, tryAcquire } from 'dlock-js';
+import { acquire, lead, locked } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
 import { MemcacheClient } from 'memcache-client';
 
@@ -11,9 +11,9 @@ const store = new MemcacheStore(client);
 const free = `${name}-free`;
 const warmUp = () => locked(store, free, () => {});
 
-async function abortAndShutDown(take: typeof tryAcquire, lock: string) {
+async function abortAndShutDown(lock: string) {
   const controller = new AbortController();
-  const taken = take(store, lock, { signal: controller.signal });
+  const taken = acquire(store, lock, { signal: controller.signal });
   controller.abort();
   await assert.rejects(taken, { name: 'AbortError' });
   client.shutdown();
@@ -34,10 +34,10 @@ const stories: Record<string, () => Promise<void>> = {
     client.shutdown();
   },
   'a wait is aborted while its request is in flight': () =>
-    warmUp().then(() => abortAndShutDown(acquire, name)),
+    warmUp().then(() => abortAndShutDown(name)),
   'a wait is aborted while its grant is in flight': () =>
-    warmUp().then(() => abortAndShutDown(acquire, free)),
-  'a try is aborted while the client connects': () => abortAndShutDown(tryAcquire, name),
+    warmUp().then(() => abortAndShutDown(free)),
+  'a wait is aborted while the client connects': () => abortAndShutDown(name),
   async 'the release follows the shutdown'() {
     const lease = await acquire(store, free);
     client.shutdown();
