@@ -11,7 +11,7 @@ import {
   unpooledExecutor,
 } from '../shared/sql/connections.js';
 import { uncommittedWarning } from '../shared/sql/uncommitted.js';
-import { isInTransaction } from './borrower.js';
+import { isInTransaction } from './borrow.js';
 import type {
   PGliteClient,
   PgClient,

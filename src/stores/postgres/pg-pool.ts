@@ -5,7 +5,7 @@ import { within } from '../../base/time-limit.js';
 import { deadAfter } from '../shared/pool/connection.js';
 import type { Access } from '../shared/sql/connections.js';
 import { Stalls } from '../shared/sql/stalls.js';
-import { Borrower, isInTransaction, type LendingPool, type Lent } from './borrower.js';
+import { borrow, isInTransaction, type LendingPool, type Lent } from './borrow.js';
 import { type CancellingClient, cancelStatement, isDirect } from './cancel.js';
 import type { PgClient, PgListener, PostgresQuery } from './clients.js';
 import { isAboutTable, isAnswer } from './errors.js';
@@ -45,13 +45,12 @@ export function throughPgPool(
 ): Access<PostgresQuery> {
   const limit = deadAfter(timeout);
   const stalls = new Stalls(timeout / 2);
-  const borrower = new Borrower(pool, timeout / 5);
   const waitsForServer = () => stalls.isStalled || pool._clients?.some((each) => each._connecting);
   return {
     query: preparing(async (statement) => {
       try {
         if (hasOwnQuery(pool)) return await pool.query({ ...statement, query_timeout: limit });
-        return await borrower.use((client) =>
+        return await borrow(pool, timeout / 5, (client) =>
           stalls.watch(sendAlone(pool, client, statement, limit, onUncommitted)),
         );
       } catch (error) {
@@ -111,6 +110,7 @@ async function sendAlone(
     giveBack(false);
     return result;
   } catch (error) {
+    if (isAnswer(error) && isInTransaction(client)) onUncommitted();
     if (isAnswer(error) || isLost) giveBack(isLost || !isAboutTable(error));
     else if (!direct.get(asked)) giveBack(true);
     else

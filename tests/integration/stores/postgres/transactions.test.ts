@@ -54,11 +54,37 @@ test('the store passes over several transactions, and leaves them open and in th
   assert.equal(await warned(), 0);
 });
 
-test('renewals that fill the pool wait for each other, rather than use a transaction', async () => {
+test('the store does not wait for a busy connection while it has the only free one', async () => {
+  await using app = await application(10, { max: 10 });
+  const busy = await Promise.all(Array.from({ length: 9 }, () => app.pool.connect()));
+  let loans = 0;
+  app.pool.on('acquire', () => loans++);
+  await Promise.all(Array.from({ length: 10 }, () => take(app.store))).finally(() => {
+    for (const client of busy) client.release();
+  });
+  assert.equal(loans, 10);
+});
+
+async function abortTransaction(pool: Pool) {
+  const client = await pool.connect();
+  await assert.rejects(client.query('SELECT 1 / 0'));
+  await eventually('the client knows', () => client.getTransactionStatus() === 'E');
+  client.release();
+}
+
+test('an aborted transaction is passed over, and is not the next that the application gets', async () => {
   await using app = await application(1, { max: 2 });
-  const leases = await Promise.all(Array.from({ length: 20 }, () => take(app.store)));
-  await Promise.all(leases.map((lease) => lease.extend()));
-  assert.equal(await warned(), 0);
+  await abortTransaction(app.pool);
+  await take(app.store);
+  await app.pool.query('SELECT 1');
+  assert.equal(app.pool.totalCount, 2);
+});
+
+test('if the only connection has an aborted transaction, the store replaces it and warns', async () => {
+  await using app = await application(1, { max: 1 });
+  await abortTransaction(app.pool);
+  assert.equal(await tryAcquire(witness, (await take(app.store)).name), null);
+  assert.equal(await warned(), 1);
 });
 
 test('if all connections are in a transaction, requests succeed with one warning', async () => {

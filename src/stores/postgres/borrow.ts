@@ -1,0 +1,98 @@
+/**
+ * Borrows connections from the application's pool of pg, and passes over those that the application has returned in a
+ * transaction. Its next rollback would undo the store's statement.
+ */
+import { within } from '../../base/time-limit.js';
+
+export interface Lent {
+  on(event: 'error', listener: () => void): unknown;
+  removeListener(event: 'error', listener: () => void): unknown;
+  /** @param destroy whether the pool closes the connection, instead of lending it again. */
+  release(destroy: boolean): void;
+}
+
+export interface LendingPool<Client> {
+  readonly options?: { readonly max?: number };
+  readonly totalCount?: number;
+  readonly idleCount?: number;
+  /** How many requests wait for a connection. */
+  readonly waitingCount?: number;
+  connect(): Promise<Client>;
+}
+
+const [open, aborted] = ['T', 'E'];
+
+/** The state of a connection of pg after its last answer. Undefined before pg 8.21. */
+function statusOf(client: object): unknown {
+  try {
+    return (client as { getTransactionStatus?(): unknown }).getTransactionStatus?.();
+  } catch {
+    // The native client passes the call on to pg-native, which may be too old for it.
+    return undefined;
+  }
+}
+
+export function isInTransaction(client: object): boolean {
+  const status = statusOf(client);
+  return status === open || status === aborted;
+}
+
+const ignore = () => {};
+
+/**
+ * @param patience for how many milliseconds to wait for a further connection.
+ * @param work must release its connection, which is in a transaction only if no other one was at hand.
+ */
+export async function borrow<Client extends Lent, T>(
+  pool: LendingPool<Client>,
+  patience: number,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  const first = await pool.connect();
+  if (!isInTransaction(first)) return work(first);
+  /** The latest is first. */
+  const borrowed: Client[] = [];
+  // A COMMIT may have been on its way, so this looks at the earlier connections again.
+  const usable = () => borrowed.find((client) => !isInTransaction(client));
+  for (let next: Client | undefined = first; next; ) {
+    // Without a listener, a lost connection would end the process.
+    next.on('error', ignore);
+    borrowed.unshift(next);
+    next = usable() ? undefined : await another(pool, patience);
+  }
+  const chosen = usable() ?? first;
+  const others = borrowed.filter((client) => client !== chosen);
+  // The pool first lends the connection that it got back last. An application that has sent BEGIN by `pool.query` expects
+  // the same connection for its COMMIT, so in a quiet pool, open transactions go back after the work.
+  const kept = pool.waitingCount ? [] : others.filter((client) => statusOf(client) === open);
+  giveBack(others.filter((client) => !kept.includes(client)));
+  chosen.removeListener('error', ignore);
+  return work(chosen).finally(() => giveBack(kept));
+}
+
+/**
+ * Undefined if the pool has no connection to spare, or a login fails or takes too long. If this waited for a busy
+ * connection, those that it has passed over would be of no use to the application or to renewals meanwhile.
+ */
+async function another<Client extends Lent>(
+  pool: LendingPool<Client>,
+  patience: number,
+): Promise<Client | undefined> {
+  const { options, totalCount = 0, idleCount = 0, waitingCount = 0 } = pool;
+  const free = idleCount + (options?.max ?? 0) - totalCount;
+  if (free <= waitingCount) return undefined;
+  const asked = pool.connect();
+  try {
+    return await within(patience, 'no connection', asked, 'idle');
+  } catch {
+    asked.then((late) => late.release(false), ignore);
+    return undefined;
+  }
+}
+
+function giveBack(clients: readonly Lent[]): void {
+  for (const client of clients) {
+    client.release(false);
+    client.removeListener('error', ignore);
+  }
+}
