@@ -22,7 +22,6 @@ export async function openIoredis(port: number) {
 }
 
 /** Without TCP_NODELAY, 100 requests at once would measure the kernel's delayed acknowledgement. */
-/** It connects for its first command. */
 export async function openMemcached(port: number) {
   const { MemcacheClient } = await import('memcache-client');
   return new MemcacheClient({ server: `${host}:${port}`, noDelay: true });

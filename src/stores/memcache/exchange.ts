@@ -7,6 +7,7 @@
  */
 import { type Corkable, corkForNow } from '../shared/cork.js';
 import { unexpected } from '../shared/replies.js';
+import type { ReopenedConnections } from './reopened.js';
 
 /** The part of a memcache-client that the store needs. */
 export interface MemcacheClient {
@@ -41,15 +42,17 @@ export class Exchange {
     client: MemcacheClient,
     command: string,
     rest: string,
-    beforeWrite: (connection: object) => void,
+    reopened: ReopenedConnections,
   ) {
     this.command = command;
+    const isFirst = reopened.sending();
     this.reply = client.xsend((connection) => {
       if (!connection) throw new Error('not connected');
-      beforeWrite(connection);
       this.#connection = connection;
+      const written = ownBytes.get(connection) ?? 0;
+      if (written === 0 && !isFirst) reopened.add(this.#connection);
       const text = `${command} ${rest}\r\n`;
-      ownBytes.set(connection, (ownBytes.get(connection) ?? 0) + Buffer.byteLength(text));
+      ownBytes.set(connection, written + Buffer.byteLength(text));
       corkForNow(connection);
       connection.write(text);
     });

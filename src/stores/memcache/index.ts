@@ -46,11 +46,12 @@ export class MemcacheStore implements LockStore {
   /** A renewal on the same connection waits for a few milliseconds behind these. */
   readonly maxAttemptsInFlight: number = 1_000;
   readonly sharesRefusals: boolean = true;
+  /** @internal */
+  readonly dlockCounter: ReopenedConnections;
   readonly #client: MemcacheClient;
   readonly #items: Items;
   readonly #prefix: string;
   readonly #queues: Queues;
-  readonly #reopened: ReopenedConnections;
 
   /**
    * @throws TypeError or RangeError for another client, for one with several servers, or for invalid
@@ -73,7 +74,7 @@ export class MemcacheStore implements LockStore {
     this.#client = client;
     this.#items = new Items(client);
     this.#queues = new Queues(this.#items, prefix);
-    this.#reopened = ReopenedConnections.of(client);
+    this.dlockCounter = ReopenedConnections.of(client);
   }
 
   async acquire(name: string, token: string, ttl: number, patience = 0): Promise<Attempt> {
@@ -84,17 +85,17 @@ export class MemcacheStore implements LockStore {
     const id = idOf(token);
     // If others wait, a free lock is usually reserved or left to another process. So a waiting process first looks.
     const isAwaited = patience > 0 && this.#queues.isAwaited(name);
-    if (!isAwaited && (await take())) return this.#grant(token, ttl);
+    if (!isAwaited && (await take())) return this.#grant();
     let refusal: Attempt | undefined;
     for (let round = 0; round < maxRounds; round++) {
       const seen = await this.#queues.read(name);
       const { lock } = seen;
-      if (lock?.value === token) return this.#grant(token, ttl);
+      if (lock?.value === token) return this.#grant();
       const mayTake = lock
         ? lock.value === reservationFor(id)
         : !isAwaited || this.#queues.mayTake(id, seen);
       if (mayTake) {
-        if (await take(lock)) return this.#grant(token, ttl);
+        if (await take(lock)) return this.#grant();
         continue;
       }
       const retryAfter = lock ? undefined : retryIfFree;
@@ -106,8 +107,8 @@ export class MemcacheStore implements LockStore {
     return refusal ?? unsettled();
   }
 
-  #grant(token: string, ttl: number): Attempt {
-    this.#reopened.held(token, ttl);
+  #grant(): Attempt {
+    this.dlockCounter.granted();
     return { granted: true };
   }
 
@@ -128,7 +129,7 @@ export class MemcacheStore implements LockStore {
       const { [key]: lock } = await this.#items.getHeld(key);
       if (lock?.value !== token) return false;
       if (!(await this.#items.hold(key, token, lifetimeOf(ttl), lock))) continue;
-      this.#reopened.held(token, ttl);
+      this.dlockCounter.granted();
       return true;
     }
     return unsettled();
@@ -136,7 +137,6 @@ export class MemcacheStore implements LockStore {
 
   async release(name: string, token: string, heir = ''): Promise<boolean> {
     checkMarkedRequest('release', token, 0);
-    this.#reopened.released(token);
     const id = idOf(token);
     for (let round = 0; round < maxRounds; round++) {
       const seen = await this.#queues.readHeld(name);

@@ -47,7 +47,8 @@ export class Items {
 
   /**
    * Like `get`, for a holder whose lease ends if the item `lock` is missing. On a shared connection, an empty reply may be
-   * a cache miss of the application, and so may the next one. So a `cas` must confirm it, whose reply looks different.
+   * a cache miss of the application, and so may the next one. So a `cas` must confirm it: a cache gets
+   * NOT_FOUND far less often.
    */
   async getHeld(lock: string, keys = [lock]): Promise<Record<string, Item>> {
     for (let round = 0; round < maxRounds; round++) {
@@ -109,7 +110,7 @@ export class Items {
   }
 
   #send(command: string, rest: string): Exchange {
-    return new Exchange(this.#client, command, rest, this.#reopened.sending());
+    return new Exchange(this.#client, command, rest, this.#reopened);
   }
 }
 

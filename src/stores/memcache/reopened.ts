@@ -2,27 +2,23 @@
  * Lets a script end after `client.shutdown()`. A request in the background, such as one that leaves a queue, makes the
  * client connect again, and nothing closes that connection.
  *
- * The client does not tell that it was shut down, and closes a connection in the same way after its `cmdTimeout`. So a
- * reopened connection still keeps the process alive while a lease uses it: an idle leader may have nothing else. While
- * a reply is due, the client's own timer keeps the process alive.
+ * The client does not tell that it was shut down. So each connection that a store reopens keeps the process alive only
+ * while the process holds or waits for a lock: an idle leader may have nothing else. While a reply is due, the client's
+ * own timer keeps the process alive.
  */
 import type { Socket } from 'node:net';
-import { Alarm } from '../../base/alarm.js';
-import { doneToken } from '../../base/names.js';
+import type { LockCounter } from '../../base/lock-counter.js';
 
 /** A wrapped client may hide these members. */
-type Connection = Partial<
-  Pick<Socket, 'bytesWritten' | 'destroyed' | 'errored' | 'readableEnded' | 'ref' | 'unref'>
->;
+type Connection = Partial<Pick<Socket, 'bytesWritten' | 'destroyed' | 'ref' | 'unref'>>;
 
 const byClient = new WeakMap<object, ReopenedConnections>();
 
-export class ReopenedConnections {
-  #reopened: Connection[] = [];
-  /** The expiry of each lease that was granted or renewed since a connection was reopened, by token. */
-  readonly #leases = new Map<string, Alarm>();
-  /** The connection of the last command. */
-  #last: Connection | undefined;
+export class ReopenedConnections implements LockCounter {
+  #connections: Connection[] = [];
+  /** Undefined as long as the core has not counted. It never does for a store inside a wrapper. */
+  #locks: number | undefined;
+  #hasGranted = false;
   #hasSent = false;
 
   /** The stores of a client share its connections. */
@@ -32,46 +28,35 @@ export class ReopenedConnections {
     return connections;
   }
 
-  /** Announces a command. Call the result with its connection, before the command is written. */
-  sending(): (connection: Connection) => void {
+  /** Announces a command. Returns true for the first one, which opens the client's regular connection. */
+  sending(): boolean {
     const isFirst = !this.#hasSent;
     this.#hasSent = true;
-    return (connection) => {
-      if (connection === this.#last) return;
-      if (!isFirst && this.#mayBeShutDown && connection.bytesWritten === 0) {
-        this.#reopened = [...this.#reopened.filter(({ destroyed }) => !destroyed), connection];
-        this.#update();
-      }
-      this.#last = connection;
-    };
+    return isFirst;
   }
 
-  held(token: string, ttl: number): void {
-    if (this.#reopened.length === 0 || token === doneToken) return;
-    const expiry = this.#leases.get(token) ?? new Alarm(() => this.released(token));
-    expiry.setIn(ttl);
-    this.#leases.set(token, expiry);
+  /** Ignores a connection that the application has opened, and so has written to. */
+  add(connection: Connection): void {
+    if (connection.bytesWritten !== 0) return;
+    this.#connections = [...this.#connections.filter(({ destroyed }) => !destroyed), connection];
     this.#update();
   }
 
-  released(token: string): void {
-    if (this.#leases.size === 0) return;
-    this.#leases.get(token)?.cancel();
-    this.#leases.delete(token);
+  countLocks(change: 1 | -1): void {
+    this.#locks = (this.#locks ?? 0) + change;
     this.#update();
   }
 
-  /** Without a last connection, the client may have been shut down while it connected for the first command. */
-  get #mayBeShutDown(): boolean {
-    const last = this.#last;
-    if (!last || this.#reopened.includes(last)) return true;
-    const isLost = last.errored || last.readableEnded;
-    return last.destroyed === true && !isLost;
+  /** Without a count, any lock that was granted or renewed may still be held. */
+  granted(): void {
+    this.#hasGranted = true;
+    this.#update();
   }
 
   #update(): void {
-    for (const connection of this.#reopened) {
-      if (this.#leases.size > 0) connection.ref?.();
+    const isNeeded = this.#locks === undefined ? this.#hasGranted : this.#locks > 0;
+    for (const connection of this.#connections) {
+      if (isNeeded) connection.ref?.();
       else connection.unref?.();
     }
   }

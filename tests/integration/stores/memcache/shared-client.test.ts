@@ -5,9 +5,10 @@ import { readFileSync } from 'node:fs';
 import { connect as dial } from 'node:net';
 import { after, describe, test } from 'node:test';
 import { createServer } from 'node:tls';
-import { acquire } from 'dlock-js';
+import { acquire, once } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
 import { MemcacheClient } from 'memcache-client';
+import { doneToken } from '../../../../src/base/names.js';
 import { randomFrom } from '../../../simulation/world.js';
 import { itemOf, say } from '../../../support/memcached-talk.js';
 import { passOn, startProxy } from '../../../support/proxy/proxy.js';
@@ -125,19 +126,20 @@ for (const kind of ['plain', 'TLS', 'three connections'] as const) {
 }
 
 describe('a reply that fits the command, but belongs to the cache', () => {
-  /** A lease behind a proxy, which answers the next commands of the given kinds in place of the server. */
-  async function deceived(...lies: [command: string, reply: string][]) {
+  /** A lease behind a proxy, which answers the next commands that contain these parts in place of the server. */
+  async function deceived(...lies: [part: string, reply: string][]) {
     let isArmed = false;
     const proxy = await startProxy(port, ({ client, server }) => {
       server.pipe(client).on('data', (bytes: Buffer) => {
-        if (isArmed && lies[0] && `${bytes}`.startsWith(lies[0][0]))
+        if (isArmed && lies[0] && `${bytes}`.includes(lies[0][0]))
           client.write(`${lies.shift()?.[1]}\r\n`);
         else server.write(bytes);
       });
     });
     const client = connect({ server: `127.0.0.1:${proxy.port}` });
     await client.get('page');
-    const lease = await acquire(new MemcacheStore(client, { owner: false }), randomUUID(), {
+    const store = new MemcacheStore(client, { owner: false });
+    const lease = await acquire(store, randomUUID(), {
       renew: false,
     });
     isArmed = true;
@@ -145,13 +147,20 @@ describe('a reply that fits the command, but belongs to the cache', () => {
       await proxy[Symbol.asyncDispose]();
       assert.deepEqual(lies, []);
     };
-    return { lease, key: `dlock:${lease.name}`, [Symbol.asyncDispose]: close };
+    return { store, lease, key: `dlock:${lease.name}`, [Symbol.asyncDispose]: close };
   }
 
   test('STORED does not prove a renewal', async () => {
     await using scene = await deceived(['cas', 'STORED']);
     await scene.lease.extend('1h');
     assert.match(await say(address, `mg ${scene.key} t\r\n`, /\r\n/), / t3\d{3}\b/);
+  });
+
+  test('STORED does not prove the record of a period', async () => {
+    await using scene = await deceived([`\r\n${doneToken}\r\n`, 'STORED']);
+    const name = randomUUID();
+    assert.equal((await once(scene.store, name, 'today', () => {})).ran, true);
+    assert.deepEqual(await once(witness, name, 'today', () => {}), { ran: false, reason: 'done' });
   });
 
   test('cache misses in a row do not end a lease', async () => {
@@ -193,7 +202,11 @@ describe('client.shutdown()', { concurrency: true }, () => {
     });
   }
 
-  for (const story of ['a leader', 'a leader on a reopened connection']) {
+  for (const story of [
+    'a leader',
+    'a leader whose connection is reopened by a release',
+    'a leader with a wrapped store on a reopened connection',
+  ]) {
     test(`${story} stays alive while it is idle`, async (t) => {
       const leader = start(story, randomUUID());
       t.after(() => leader.kill());

@@ -1,7 +1,7 @@
 /** Scripts that must end after `client.shutdown()`, and leaders that must not. Arguments: server, story, name of a lock. */
 import assert from 'node:assert/strict';
 import { subscribe } from 'node:diagnostics_channel';
-import { acquire, lead, locked } from 'dlock-js';
+import { acquire, type LockStore, lead, locked } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
 import { MemcacheClient } from 'memcache-client';
 
@@ -19,13 +19,13 @@ async function abortAndShutDown(lock: string) {
   client.shutdown();
 }
 
-async function leadIdly() {
+async function leadIdly(on: LockStore, first = async () => {}) {
   subscribe('dlock:renewed', () => process.send?.('renewed'));
   const idle = async () => {
-    await locked(new MemcacheStore(client), free, () => {});
+    await first();
     await new Promise(() => {});
   };
-  await lead(store, name, idle, { ttl: '6s' });
+  await lead(on, name, idle, { ttl: '6s' });
 }
 
 const stories: Record<string, () => Promise<void>> = {
@@ -43,11 +43,20 @@ const stories: Record<string, () => Promise<void>> = {
     client.shutdown();
     assert.equal(await lease.release(), true);
   },
-  'a leader': leadIdly,
-  async 'a leader on a reopened connection'() {
-    await warmUp();
+  'a leader': () => leadIdly(store),
+  'a leader whose connection is reopened by a release': () =>
+    leadIdly(store, async () => {
+      // The client closes its connection in the same way after its `cmdTimeout`.
+      await locked(new MemcacheStore(client), free, () => client.shutdown());
+    }),
+  async 'a leader with a wrapped store on a reopened connection'() {
+    await store.release(free, 'nobody');
     client.shutdown();
-    await leadIdly();
+    await leadIdly({
+      acquire: store.acquire.bind(store),
+      extend: store.extend.bind(store),
+      release: store.release.bind(store),
+    });
   },
 };
 await (stories[story] ?? assert.fail(`there is no story "${story}"`))();
