@@ -1,6 +1,8 @@
 /**
  * Tells a store how many locks this process holds or waits for. While there are any, a store with a pool of its own keeps
- * a connection open, and `MemcacheStore` keeps the process alive. This is internal, and no part of `LockStore`.
+ * a connection open, and a reopened connection to Memcached keeps the process alive.
+ *
+ * This is internal, and no part of `LockStore`.
  */
 
 export interface LockCounter {

@@ -1,6 +1,7 @@
 /**
- * Borrows connections from the application's pool of pg, and passes over those that the application has returned in a
- * transaction. Its next rollback would undo the store's statement.
+ * Borrows connections from the application's pool of pg, and passes over those that the application has returned in an
+ * open transaction. Its next rollback would undo the store's statement. In an aborted transaction, the statement fails
+ * instead, and the store replaces the connection.
  */
 import { within } from '../../base/time-limit.js';
 
@@ -20,8 +21,6 @@ export interface LendingPool<Client> {
   connect(): Promise<Client>;
 }
 
-const [open, aborted] = ['T', 'E'];
-
 /** The state of a connection of pg after its last answer. Undefined before pg 8.21. */
 function statusOf(client: object): unknown {
   try {
@@ -32,16 +31,18 @@ function statusOf(client: object): unknown {
   }
 }
 
+const isOpen = (client: object) => statusOf(client) === 'T';
+
+/** Whether a transaction is open or aborted. */
 export function isInTransaction(client: object): boolean {
-  const status = statusOf(client);
-  return status === open || status === aborted;
+  return isOpen(client) || statusOf(client) === 'E';
 }
 
 const ignore = () => {};
 
 /**
  * @param patience for how many milliseconds to wait for a further connection.
- * @param work must release its connection, which is in a transaction only if no other one was at hand.
+ * @param work must release its connection, which has an open transaction only if no other one was at hand.
  */
 export async function borrow<Client extends Lent, T>(
   pool: LendingPool<Client>,
@@ -49,11 +50,11 @@ export async function borrow<Client extends Lent, T>(
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
   const first = await pool.connect();
-  if (!isInTransaction(first)) return work(first);
+  if (!isOpen(first)) return work(first);
   /** The latest is first. */
   const borrowed: Client[] = [];
   // A COMMIT may have been on its way, so this looks at the earlier connections again.
-  const usable = () => borrowed.find((client) => !isInTransaction(client));
+  const usable = () => borrowed.find((client) => !isOpen(client));
   for (let next: Client | undefined = first; next; ) {
     // Without a listener, a lost connection would end the process.
     next.on('error', ignore);
@@ -61,11 +62,10 @@ export async function borrow<Client extends Lent, T>(
     next = usable() ? undefined : await another(pool, patience);
   }
   const chosen = usable() ?? first;
-  const others = borrowed.filter((client) => client !== chosen);
   // The pool first lends the connection that it got back last. An application that has sent BEGIN by `pool.query` expects
-  // the same connection for its COMMIT, so in a quiet pool, open transactions go back after the work.
-  const kept = pool.waitingCount ? [] : others.filter((client) => statusOf(client) === open);
-  giveBack(others.filter((client) => !kept.includes(client)));
+  // the same connection for its COMMIT, so in a quiet pool, the first one goes back after the work.
+  const kept: Client[] = chosen !== first && isOpen(first) && !pool.waitingCount ? [first] : [];
+  giveBack(borrowed.filter((client) => client !== chosen && !kept.includes(client)));
   chosen.removeListener('error', ignore);
   return work(chosen).finally(() => giveBack(kept));
 }
@@ -85,7 +85,8 @@ async function another<Client extends Lent>(
   try {
     return await within(patience, 'no connection', asked, 'idle');
   } catch {
-    asked.then((late) => late.release(false), ignore);
+    // In the pool, a late connection would come before the application's transaction.
+    asked.then((late) => late.release(!isOpen(late)), ignore);
     return undefined;
   }
 }

@@ -37,20 +37,16 @@ async function application(open: number, config: PoolConfig) {
   return { pool, store, sessions, [Symbol.asyncDispose]: () => pool.end() };
 }
 
-test('the store passes over several transactions, and leaves them open and in their order', async () => {
+test('the store passes over several transactions, leaves them open, and keeps the latest first in the pool', async () => {
   await using app = await application(3, { max: 4 });
   const lease = await take(app.store);
   assert.equal(await tryAcquire(witness, lease.name), null);
-  const clients = await Promise.all(app.sessions.map(() => app.pool.connect()));
-  const ids = [];
-  for (const client of clients) {
-    ids.unshift((await client.query('SELECT txid_current() AS id')).rows[0].id);
-    client.release();
+  const { rows } = await app.pool.query('SELECT txid_current() AS id');
+  assert.equal(rows[0].id, app.sessions.at(-1)?.id);
+  for (const { id } of app.sessions) {
+    const { rows } = await database.pool.query('SELECT txid_status($1) AS status', [id]);
+    assert.equal(rows[0].status, 'in progress');
   }
-  assert.deepEqual(
-    ids,
-    app.sessions.map(({ id }) => id),
-  );
   assert.equal(await warned(), 0);
 });
 
@@ -65,24 +61,12 @@ test('the store does not wait for a busy connection while it has the only free o
   assert.equal(loans, 10);
 });
 
-async function abortTransaction(pool: Pool) {
-  const client = await pool.connect();
+test('the store replaces a connection with an aborted transaction, and warns', async () => {
+  await using app = await application(1, { max: 2 });
+  const client = await app.pool.connect();
   await assert.rejects(client.query('SELECT 1 / 0'));
   await eventually('the client knows', () => client.getTransactionStatus() === 'E');
   client.release();
-}
-
-test('an aborted transaction is passed over, and is not the next that the application gets', async () => {
-  await using app = await application(1, { max: 2 });
-  await abortTransaction(app.pool);
-  await take(app.store);
-  await app.pool.query('SELECT 1');
-  assert.equal(app.pool.totalCount, 2);
-});
-
-test('if the only connection has an aborted transaction, the store replaces it and warns', async () => {
-  await using app = await application(1, { max: 1 });
-  await abortTransaction(app.pool);
   assert.equal(await tryAcquire(witness, (await take(app.store)).name), null);
   assert.equal(await warned(), 1);
 });
@@ -141,13 +125,13 @@ test('if a further login fails, the store uses the transaction and warns', async
   assert.equal(await warned(), 1);
 });
 
-test('if a further login hangs, the store does the same, and returns the late connection', async () => {
+test('if a further login hangs, the store does the same, and closes the late connection', async () => {
   await using login = await secondLogin();
   await using app = await application(1, login.config);
   await take(app.store);
   assert.equal(await warned(), 1);
   passOn(await login.link());
-  await eventually('both are idle', () => app.pool.idleCount === 2);
+  await eventually('only the first is left', () => app.pool.totalCount === 1);
 });
 
 test('the server may end a connection that the store has set aside', async () => {
