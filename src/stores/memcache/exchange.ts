@@ -25,7 +25,7 @@ interface MemcacheConnection extends Corkable {
 }
 
 /** How many bytes the stores have written to each connection. All further ones are the application's. */
-const ownBytes = new WeakMap<MemcacheConnection, number>();
+const ownBytes = new WeakMap<MemcacheConnection, { count: number }>();
 
 /** The errors for invalid commands, which the store never sends, and refusals that do not fit its command. */
 const foreignErrors =
@@ -49,10 +49,14 @@ export class Exchange {
     this.reply = client.xsend((connection) => {
       if (!connection) throw new Error('not connected');
       this.#connection = connection;
-      const written = ownBytes.get(connection) ?? 0;
-      if (written === 0 && !isFirst) reopened.add(this.#connection);
+      let own = ownBytes.get(connection);
+      if (!own) {
+        own = { count: 0 };
+        ownBytes.set(connection, own);
+        if (!isFirst) reopened.add(this.#connection);
+      }
       const text = `${command} ${rest}\r\n`;
-      ownBytes.set(connection, written + Buffer.byteLength(text));
+      own.count += Buffer.byteLength(text);
       corkForNow(connection);
       connection.write(text);
     });
@@ -61,7 +65,7 @@ export class Exchange {
   /** False only if nothing but stores has written to the connection. The reply then belongs to this command. */
   get isShared(): boolean {
     const connection = this.#connection;
-    return !connection || connection.bytesWritten !== ownBytes.get(connection);
+    return !connection || connection.bytesWritten !== ownBytes.get(connection)?.count;
   }
 
   /** The error for a reply that does not fit the command. */

@@ -56,7 +56,7 @@ export class Items {
       const items = await itemsOf(read, keys);
       if (items[lock] || !read.isShared) return items;
       const probe = this.#write('cas', lock, '-', expired, unusedCas);
-      if ((await wordOf(probe)) === 'NOT_FOUND') return items;
+      if (await replyIs('NOT_FOUND', probe)) return items;
     }
     throw outOfStep();
   }
@@ -67,8 +67,8 @@ export class Items {
    *
    * @param lifetime in seconds; see `expired`.
    */
-  async put(key: string, value: string, lifetime: number, seen?: Item): Promise<boolean> {
-    return (await wordOf(this.#put(key, value, lifetime, seen))) === 'STORED';
+  put(key: string, value: string, lifetime: number, seen?: Item): Promise<boolean> {
+    return replyIs('STORED', this.#put(key, value, lifetime, seen));
   }
 
   /**
@@ -77,20 +77,20 @@ export class Items {
    */
   async hold(key: string, token: string, lifetime: number, seen?: Item): Promise<boolean> {
     const write = this.#put(key, token, lifetime, seen);
-    if ((await wordOf(write)) !== 'STORED') return false;
+    if (!(await replyIs('STORED', write))) return false;
     if (!write.isShared) return true;
     const { [key]: lock } = await this.get(key);
     return lock?.value === token && lock.casUniq !== seen?.casUniq;
   }
 
   /** Writes an item in any case. */
-  async set(key: string, value: string, lifetime: number): Promise<void> {
-    await wordOf(this.#write('set', key, value, lifetime));
+  set(key: string, value: string, lifetime: number): Promise<boolean> {
+    return replyIs('STORED', this.#write('set', key, value, lifetime));
   }
 
   /** Appends text to an item, even if it has changed, and keeps its lifetime. Resolves to false if there is none. */
-  async append(key: string, text: string): Promise<boolean> {
-    return (await wordOf(this.#write('append', key, text, 0))) === 'STORED';
+  append(key: string, text: string): Promise<boolean> {
+    return replyIs('STORED', this.#write('append', key, text, 0));
   }
 
   #put(key: string, value: string, lifetime: number, seen?: Item): Exchange {
@@ -133,19 +133,19 @@ async function itemsOf(read: Exchange, keys: string[]): Promise<Record<string, I
   return items;
 }
 
-/** Resolves to STORED, or to one of the command's refusals. */
-async function wordOf(write: Exchange): Promise<string> {
+/** Rejects unless the reply is STORED, or one of the command's refusals. */
+async function replyIs(expected: string, write: Exchange): Promise<boolean> {
   let reply: unknown;
   try {
     reply = await write.reply;
   } catch (error) {
     const [word = ''] = wordsOf(error);
-    if (refusals[write.command]?.includes(word)) return word;
+    if (refusals[write.command]?.includes(word)) return word === expected;
     throw write.explained(error);
   }
   if (!Array.isArray(reply)) throw write.unexpected(reply);
   if (reply[0] !== 'STORED') throw write.unexpected(reply[0]);
-  return 'STORED';
+  return expected === 'STORED';
 }
 
 /**
