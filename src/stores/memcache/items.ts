@@ -42,7 +42,7 @@ export class Items {
 
   /** Resolves to the items that exist, by key. */
   get(...keys: string[]): Promise<Record<string, Item>> {
-    return itemsOf(this.#gets(keys), keys);
+    return this.#read(keys);
   }
 
   /**
@@ -50,11 +50,21 @@ export class Items {
    * a cache miss of the application, and so may the next one. So a `cas` must confirm it: a cache gets
    * NOT_FOUND far less often.
    */
-  async getHeld(lock: string, keys = [lock]): Promise<Record<string, Item>> {
+  getHeld(lock: string, keys = [lock]): Promise<Record<string, Item>> {
+    return this.#read(keys, lock);
+  }
+
+  async #read(keys: string[], lock?: string): Promise<Record<string, Item>> {
     for (let round = 0; round < maxRounds; round++) {
-      const read = this.#gets(keys);
-      const items = await itemsOf(read, keys);
-      if (items[lock] || !read.isShared) return items;
+      const read = this.#send('gets', keys.join(' '));
+      let items: Record<string, Item>;
+      try {
+        items = (await read.reply) as Record<string, Item>;
+      } catch (error) {
+        throw read.explained(error);
+      }
+      checkItems(read, items, keys);
+      if (!lock || items[lock] || !read.isShared) return items;
       const probe = this.#write('cas', lock, '-', expired, unusedCas);
       if (await replyIs('NOT_FOUND', probe)) return items;
     }
@@ -105,22 +115,12 @@ export class Items {
     );
   }
 
-  #gets(keys: string[]): Exchange {
-    return this.#send('gets', keys.join(' '));
-  }
-
   #send(command: string, rest: string): Exchange {
     return new Exchange(this.#client, command, rest, this.#reopened);
   }
 }
 
-async function itemsOf(read: Exchange, keys: string[]): Promise<Record<string, Item>> {
-  let items: Record<string, Item>;
-  try {
-    items = (await read.reply) as Record<string, Item>;
-  } catch (error) {
-    throw read.explained(error);
-  }
+function checkItems(read: Exchange, items: Record<string, Item>, keys: string[]): void {
   const found = Object.keys(items);
   if (Array.isArray(items) || !found.every((key) => keys.includes(key)))
     throw read.unexpected(items);
@@ -130,7 +130,6 @@ async function itemsOf(read: Exchange, keys: string[]): Promise<Record<string, I
       throw new Error(`Memcached gave the cas number ${casUniq}; does the server run with -C?`);
     }
   }
-  return items;
 }
 
 /** Rejects unless the reply is STORED, or one of the command's refusals. */

@@ -132,7 +132,7 @@ export class Queues {
     const handOvers = (this.#awaited.get(name) ?? openAfterOutsider) + 1;
     const isOpen = handOvers <= openAfterOutsider || handOvers % openInterval === 0;
     this.#note(name, first ? handOvers : undefined);
-    if (!queue || (first && isSilent)) return free();
+    if (!queue || (first && isSilent)) return await free();
     if (!first || isOpen) {
       const [isFree] = await Promise.all([free(), this.#write(name, openMark, waiting, queue)]);
       return isFree;
