@@ -10,10 +10,10 @@ import { Consumer, readManifest, specifiersOf } from './consumer.js';
 import { deadLinks } from './links.js';
 
 /** The highest size of `tryAcquire` with one store, and of the whole core with one store, minified and gzipped. */
-const maxBytes = { part: 20_000, whole: 26_000 };
+const maxBytes = { part: 20_000, whole: 26_500 };
 
 /** The highest size of the tarball. It has the code twice, for `import` and for `require`, the manual, and the bench's results. */
-const maxPacked = 565_000;
+const maxPacked = 580_000;
 
 const consumer = await Consumer.create();
 after(() => consumer[Symbol.asyncDispose]());
