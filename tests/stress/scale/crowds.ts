@@ -103,6 +103,12 @@ const cache = await clients['memcache-client'](`memcache://127.0.0.1:${toMemcach
 await wait('Memcached', () => cache.createStore(), toMemcached);
 
 const members = await Promise.all([countedRedis(), countedRedis(), countedRedis()]);
-const openQuorum = () => new QuorumStore(members.map(({ client }) => client.createStore()));
+// On a busy machine, one process with 3,000 stores can exceed the default timeout.
+const patient = { timeout: 60_000 };
+const openQuorum = () =>
+  new QuorumStore(
+    members.map(({ client }) => client.createStore(patient)),
+    patient,
+  );
 await wait('A member of a quorum', openQuorum, members[0].proxy);
 process.exit();

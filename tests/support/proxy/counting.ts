@@ -36,7 +36,10 @@ export async function startCountingProxy(
 }
 
 /** Counts the commands of one connection, whose bytes arrive in pieces of any size. */
-export function counter(protocol: Framing): (piece: Buffer) => number {
+export function counter(
+  protocol: Framing,
+  onCommand?: (bytes: Buffer) => void,
+): (piece: Buffer) => number {
   let begun: Buffer = Buffer.alloc(0);
   return (piece) => {
     const bytes = begun.length > 0 ? Buffer.concat([begun, piece]) : piece;
@@ -45,6 +48,7 @@ export function counter(protocol: Framing): (piece: Buffer) => number {
     for (;;) {
       const end = protocol.commandEnd(bytes, start);
       if (end === undefined) break;
+      onCommand?.(bytes.subarray(start, end));
       count += 1;
       start = end;
     }
