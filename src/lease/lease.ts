@@ -138,6 +138,15 @@ export class HeldLease implements Lease {
     return loss && !this.#signal.aborted ? AbortSignal.abort(loss) : this.#signal;
   }
 
+  /** redlock passes a signal where Dlock passes a lease, and its users write `if (signal.aborted) throw signal.error`. */
+  get aborted(): boolean {
+    return this.signal.aborted;
+  }
+
+  get error(): unknown {
+    return this.signal.reason;
+  }
+
   /**
    * Aborts only when the lease is lost. For internal use: reading it does not count as the caller watching `signal`.
    */
@@ -299,17 +308,4 @@ export class HeldLease implements Lease {
       }
     }
   }
-}
-
-// redlock passes a signal where Dlock passes a lease, so its `signal.aborted` would always be undefined. This is no
-// getter, since Jest and loggers read all the getters that they find.
-Object.setPrototypeOf(HeldLease.prototype, new Proxy({}, { get: refuseAborted }));
-// Each promise of a lease reads this member. Through the Proxy, that would cost two microseconds for each lock.
-Object.defineProperty(HeldLease.prototype, 'then', { writable: true, configurable: true });
-
-function refuseAborted(base: object, key: PropertyKey, lease: unknown): unknown {
-  if (key !== 'aborted') return Reflect.get(base, key, lease);
-  throw new TypeError(
-    'This is a lease, not an AbortSignal, so it has no "aborted". Write ({ signal }) => in place of (signal) =>, and call signal.throwIfAborted()',
-  );
 }

@@ -74,6 +74,15 @@ export class HeldLeases implements Leases {
     return [this.#signal, ...signals].find(({ aborted }) => aborted) ?? this.#signal;
   }
 
+  /** For programs that come from redlock: see `HeldLease`. */
+  get aborted(): boolean {
+    return this.signal.aborted;
+  }
+
+  get error(): unknown {
+    return this.signal.reason;
+  }
+
   assertHeld(): void {
     this.#signal?.throwIfAborted();
     for (const lease of this.#leases) lease.assertHeld();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { readArguments } from '../../../src/cli/arguments.js';
-import { acquire, locked, tryAcquire } from '../../../src/index.js';
+import { acquire, acquireAll, tryAcquire } from '../../../src/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 
@@ -54,21 +54,16 @@ test('an array of names refers to acquireAll', async () => {
   await assert.rejects(acquire(store, ''), /well-formed string, not ""$/);
 });
 
-test('a body that takes its lease for a signal fails with the remedy, and frees the lock', async () => {
-  // @ts-expect-error The types do not offer this member.
-  const outcome = locked(store, 'a', (signal) => signal.aborted);
-  await assert.rejects(outcome, /^TypeError: .* Write \(\{ signal \}\) =>/);
-  const corrected = await locked(store, 'a', ({ signal }) => signal.aborted);
-  assert.deepEqual(corrected, { ran: true, value: false });
-});
-
-test('a tool that reads all members of a lease, as Jest does, does not find "aborted"', async () => {
-  await using lease = await acquire(store, 'a');
-  for (let each: object | null = lease; each; each = Object.getPrototypeOf(each)) {
-    for (const key of Reflect.ownKeys(each)) assert.doesNotThrow(() => Reflect.get(lease, key));
-  }
-  assert.equal('aborted' in lease, false);
-  assert.deepEqual([{ ...lease }, `${lease}`], [{}, '[object Object]']);
+test("redlock's check of a signal works on a lease, and on a group of leases", async () => {
+  await using leases = await acquireAll(store, ['a', 'b']);
+  const lease = leases.of('b');
+  // @ts-expect-error The types do not offer these members.
+  const read = () => [lease.aborted, lease.error, leases.aborted, leases.error];
+  assert.deepEqual(read(), [false, undefined, false, undefined]);
+  await store.release('b', lease.token);
+  const loss = await lease.extend().catch((error) => error);
+  assert.equal(loss.name, 'LeaseLostError');
+  assert.deepEqual(read(), [true, loss, true, loss]);
 });
 
 test('a function that cannot wait, and a store, refer to acquire', async () => {
