@@ -1,9 +1,10 @@
 /** `lead`: leader election. */
 
-import { clock } from '../base/clock.js';
+import { clock, now } from '../base/clock.js';
 import type { WithDurations } from '../base/duration.js';
 import { causesOf, LeaseLostError, StoreError } from '../base/errors.js';
 import { growingPauses } from '../base/pauses.js';
+import { warn } from '../base/warnings.js';
 import type { HeldLease, Lease } from '../lease/lease.js';
 import {
   checkBody,
@@ -16,6 +17,7 @@ import {
 import type { Lock } from '../lease/request.js';
 import { dropListeners } from '../lease/signals.js';
 import type { LockStore } from '../store.js';
+import { LocalQueue } from '../waiting/local-queue.js';
 import { sleepUnlessAborted } from '../waiting/sleep.js';
 import { acquireOrWait } from './acquire.js';
 import { runUnder } from './locked.js';
@@ -32,8 +34,8 @@ import { runUnder } from './locked.js';
  * throw the reason of the signal, an error with that as its cause, or an `AbortError`. This process cannot lead again
  * before the body has ended, since it never runs two bodies at once.
  *
- * During an outage of the store, it goes on trying, with pauses that grow from a second to a third of the ttl. Only the
- * event `store-error` reports the outage.
+ * During an outage of the store, it goes on trying, with pauses that grow from a second to a third of the ttl. Once its
+ * attempts have failed for a ttl, it warns with `DLOCK_CANNOT_LEAD`, once for each outage.
  *
  * @returns the value of the body, if the lock was held until the body ended. The lock is then free for others. If the
  * lease was lost before, somebody else may lead already, and this process waits to lead again.
@@ -69,10 +71,12 @@ export async function lead<T>(
 
 /** Waits for the lock. An outage of the store does not end the wait. */
 async function campaign(lock: Lock, options: ResolvedOptions): Promise<HeldLease> {
-  const { ttl, timeout, signal } = options;
-  const pausesOfOutage = () => growingPauses(1_000, Math.max(1_000, ttl / 3));
-  for (let pauses = pausesOfOutage(); ; ) {
-    const start = clock.monotonic();
+  const { ttl, signal } = options;
+  let outage: Outage | undefined;
+  for (;;) {
+    signal?.throwIfAborted();
+    const queue = LocalQueue.at(lock);
+    const start = now();
     try {
       const lease = await acquireOrWait(lock, options);
       if (lease) return lease;
@@ -80,11 +84,27 @@ async function campaign(lock: Lock, options: ResolvedOptions): Promise<HeldLease
       // An aborted `signal` ends the wait, even if its reason is a StoreError.
       signal?.throwIfAborted();
       if (!(error instanceof StoreError)) throw error;
+      // If the store has answered in between, this is a new outage.
+      if (!outage || queue.wasHeldSince(start)) outage = beginOutage(ttl);
+      if (clock.monotonic() >= outage.warnAt) {
+        outage.warnAt = Infinity;
+        warn(`This process cannot lead, and keeps trying. ${error.message}`, 'DLOCK_CANNOT_LEAD');
+      }
+      await sleepUnlessAborted(outage.pauses.next().value, signal);
     }
-    // A failed attempt does not take so long. So the store has answered in between, and this is a new outage.
-    if (clock.monotonic() - start > 2 * timeout) pauses = pausesOfOutage();
-    await sleepUnlessAborted(pauses.next().value, signal);
   }
+}
+
+/** A series of failed attempts. */
+interface Outage {
+  readonly pauses: ReturnType<typeof growingPauses>;
+  /** By the monotonic clock. Infinity after the warning. */
+  warnAt: number;
+}
+
+function beginOutage(ttl: number): Outage {
+  const pauses = growingPauses(1_000, Math.max(1_000, ttl / 3));
+  return { pauses, warnAt: clock.monotonic() + ttl };
 }
 
 /** The value of the body, or undefined if it ended because its signal had aborted. */

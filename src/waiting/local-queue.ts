@@ -87,12 +87,17 @@ export class LocalQueue implements Successors, WaiterEvents {
     return waiter.outcome;
   }
 
+  /** Whether the lock is known to have been held at `moment` or later. */
+  wasHeldSince(moment: Moment): boolean {
+    return this.#heldUntil >= moment;
+  }
+
   timedOut(waiter: Waiter): void {
     const { limit, wait } = waiter.options;
     // Say "held" only if the store said so. Whatever keeps out the first caller keeps out those behind it.
     const [first = waiter] = this.#waiters;
     const isHeld =
-      this.#heldUntil >= waiter.since || this.#isFull(Math.min(limit, first.options.limit));
+      this.wasHeldSince(waiter.since) || this.#isFull(Math.min(limit, first.options.limit));
     if (isHeld) waiter.resolve(null);
     else if (!waiter.prolong()) {
       const cause = noAnswer(this.#lock.store, wait);

@@ -284,7 +284,28 @@ describe('an outage', () => {
     await clock.advance(10_001);
     (await leader.current()).resign('done');
     assert.equal(await leader.outcome, 'done');
-    assert.deepEqual(warnings, []);
+  });
+
+  test('causes one warning after a ttl, and so does the next one, after a single answer', async () => {
+    answers = () => cut;
+    const leader = startLeading({ ttl: 30_000 });
+    for (const earlier of [0, 1]) {
+      answers = () => cut;
+      await clock.advance(29_000);
+      assert.equal(warnings.length, earlier);
+      await clock.advance(16_000);
+      assert.equal(warnings[earlier]?.code, 'DLOCK_CANNOT_LEAD');
+      assert.ok(warnings[earlier].message.endsWith(cut.message));
+      await clock.advance(long);
+      assert.equal(warnings.length, earlier + 1);
+      answers = () => refused;
+      const before = asked.length;
+      await clock.eventually('the store answers', () => asked.length > before);
+    }
+    answers = () => granted;
+    await clock.advance(10_001);
+    (await leader.current()).resign('done');
+    assert.equal(await leader.outcome, 'done');
   });
 
   test('without any answers: each attempt times out, and a pause follows', async () => {
