@@ -9,11 +9,19 @@ import { callBack } from './next-tick.js';
  */
 const longestDelay = 1_000;
 
+/**
+ * The alarms that are due within `longestDelay`, by their moment. Node.js ends a tick after each timer. So the first
+ * timer of a moment rings all its alarms, and a store can send their renewals in one request.
+ */
+const dueTogether = new Map<Moment, Set<Alarm>>();
+
 /** Calls back once, in the async context in which it was created. */
 export class Alarm extends AsyncResource {
   readonly #ring: () => void;
   readonly #kind: TimerKind;
   #timer: unknown;
+  /** Its key in `dueTogether`, while it is there. */
+  #due: Moment | undefined;
 
   constructor(ring: () => void, kind: TimerKind = 'idle') {
     super('dlock.Alarm');
@@ -23,29 +31,53 @@ export class Alarm extends AsyncResource {
 
   /** Rings at a moment in the time of leases. If the machine was suspended then, within a second after it wakes. */
   set(due: Moment): void {
-    this.#ringAfter(() => due - now(), longestDelay);
+    const left = due - now();
+    this.#setTimer(Math.min(left, longestDelay), () => {
+      if (due > now()) this.set(due);
+      else this.#ringTogether(due);
+    });
+    if (left > longestDelay) return;
+    this.#due = due;
+    dueTogether.set(due, (dueTogether.get(due) ?? new Set<Alarm>()).add(this));
   }
 
   /** Rings in `ms` milliseconds by the monotonic clock, which ignores changes of the system time. */
   setIn(ms: number): void {
     const due = clock.monotonic() + ms;
-    this.#ringAfter(() => due - clock.monotonic());
+    const look = () => {
+      const left = due - clock.monotonic();
+      if (left > 0) this.#setTimer(left, look);
+      else this.#ringNow();
+    };
+    this.#setTimer(due - clock.monotonic(), look);
   }
 
   cancel(): void {
     clock.clearTimer(this.#timer);
+    if (this.#due === undefined) return;
+    const alarms = dueTogether.get(this.#due);
+    if (alarms?.delete(this) && alarms.size === 0) dueTogether.delete(this.#due);
+    this.#due = undefined;
   }
 
-  /**
-   * @param left tells how many milliseconds are left.
-   * @param longest after how many milliseconds, at most, `left` is called again.
-   */
-  #ringAfter(left: () => number, longest = Infinity): void {
+  #setTimer(ms: number, callback: () => void): void {
     this.cancel();
-    const look = () => {
-      if (left() > 0) this.#ringAfter(left, longest);
-      else callBack(() => this.runInAsyncScope(this.#ring));
-    };
-    this.#timer = clock.setTimer(look, Math.ceil(Math.min(left(), longest)), this.#kind);
+    this.#timer = clock.setTimer(callback, Math.ceil(ms), this.#kind);
+  }
+
+  #ringTogether(due: Moment): void {
+    this.cancel();
+    // A copy, since a callback may set or cancel alarms.
+    const others = [...(dueTogether.get(due) ?? [])];
+    this.#ringNow();
+    for (const other of others) {
+      if (other.#due !== due) continue;
+      other.cancel();
+      other.#ringNow();
+    }
+  }
+
+  #ringNow(): void {
+    callBack(() => this.runInAsyncScope(this.#ring));
   }
 }

@@ -35,6 +35,7 @@ export class Batcher {
     return new Promise((resolve, reject) => {
       const request = { keys, args, sendAlone, resolve, reject };
       if (this.#pending.push(request) === 1) nextTick(() => this.#flush());
+      else if (this.#pending.length === this.#maxSize) this.#flush();
     });
   }
 
@@ -47,16 +48,9 @@ export class Batcher {
     const requests = this.#pending;
     this.#pending = [];
     const [first] = requests;
-    if (first && requests.length === 1) {
-      void sendOne(first);
-      return;
-    }
     // A batch belongs to several callers, so it runs in the context of none of them.
-    outsideCallers(() => {
-      for (let start = 0; start < requests.length; start += this.#maxSize) {
-        void this.#sendBatch(requests.slice(start, start + this.#maxSize));
-      }
-    });
+    if (requests.length > 1) outsideCallers(() => void this.#sendBatch(requests));
+    else if (first) void sendOne(first);
   }
 
   async #sendBatch(requests: readonly Request[]): Promise<void> {

@@ -162,6 +162,7 @@ export abstract class RedisLocks implements LockStore {
   async release(name: string, token: string, heir = ''): Promise<boolean> {
     checkMarkedRequest('release', token, 0);
     const key = this.#prefix + name;
+    this.#extensions.flush(key);
     const [queue, places] = queueKeys(key);
     const args = heir ? [token, key, heir] : [token, key];
     const sendAlone = () =>

@@ -131,3 +131,18 @@ test('an alarm whose callback throws does not keep others from firing', async ()
   for (const listener of listeners) process.on('uncaughtException', listener);
   assert.deepEqual([rings, thrown], [3, [careless]]);
 });
+
+test('the alarms of one moment ring once and in one tick, unless an earlier one cancels or moves them', async () => {
+  const rung: string[] = [];
+  const noting = (name: string) => new Alarm(() => rung.push(name));
+  const [cancelled, moved, last] = [noting('cancelled'), noting('moved'), noting('last')];
+  const due = now() + 2_500;
+  const first = new Alarm(() => {
+    process.nextTick(() => rung.push('next tick'));
+    cancelled.cancel();
+    moved.set(due + 1);
+  });
+  for (const alarm of [first, cancelled, moved, last]) alarm.set(due);
+  await clock.advance(5_000);
+  assert.deepEqual(rung, ['last', 'next tick', 'moved']);
+});

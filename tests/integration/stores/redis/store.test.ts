@@ -1,7 +1,8 @@
 /** RedisStore on real servers, with node-redis 6. */
+
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { acquire, LeaseLostError, StoreError, tryAcquire } from 'dlock-js';
+import { acquire, LeaseLostError, StoreError, subscribe, tryAcquire } from 'dlock-js';
 import { RedisStore } from 'dlock-js/redis';
 import { createClient, TimeoutError } from 'redis';
 import { eventually, isFree, thief } from '../../../../src/testing/fixture.js';
@@ -118,6 +119,34 @@ describe('redis: keys and requests', () => {
     assert.match(`${(ofList as PromiseRejectedResult).reason}`, /WRONGTYPE/);
     for (const other of others) assert.deepEqual(other, { status: 'fulfilled', value: true });
     assert.ok((await client.pTTL('dlock:249')) > 40_000);
+  });
+
+  test('leases that Dlock renews by itself share their requests', async (t) => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    const store = new RedisStore(client, { ttl: '24s', timeout: '20s' });
+    const names = Array.from({ length: 1_000 }, (_, index) => `renewed ${index}`);
+    const unrenewed = new Set(names);
+    t.after(subscribe('renewed', ({ name }) => void unrenewed.delete(name)));
+    const leases = await Promise.all(names.map((name) => acquire(store, name)));
+    await client.configResetStat();
+    await eventually('all are renewed', () => unrenewed.size === 0, 30_000);
+    const requests = scriptCallsIn(await client.info('commandstats'));
+    await Promise.all(leases.map((lease) => lease.release()));
+    assert.ok(requests <= 500, `${requests} requests`);
+  });
+
+  test('a release does not overtake an extension of the same tick', async () => {
+    await using server = await startRedis();
+    await using client = await connect({ url: server.url });
+    const store = new RedisStore(client);
+    for (const name of ['a', 'b']) await store.acquire(name, thief, 40_000);
+    const answers = await Promise.all([
+      store.release('a', thief),
+      store.extend('b', thief, 40_000),
+      store.release('b', thief),
+    ]);
+    assert.deepEqual(answers, [true, true, true]);
   });
 
   test('leases that are released at the same time share one request, but not their errors', async () => {
