@@ -120,10 +120,17 @@ export async function adopt(
 
 /** The extensions of each ticket that may still arrive, by its token. */
 const extensionsOf = new Map<string, PendingExtensions>();
+/** Each adoption adds one ticket, and looks at the next few to forget those that are over. */
+let sweep: Iterator<[string, PendingExtensions], undefined> | undefined;
 
 /** Extensions by failed attempts to adopt the ticket may still arrive, and shorten the ttl of a later attempt. */
 function earlierExtensions(token: string): PendingExtensions {
-  for (const [each, extensions] of extensionsOf) if (extensions.areOver) extensionsOf.delete(each);
+  for (let step = 0; step < 4; step++) {
+    sweep ??= extensionsOf.entries();
+    const [each, extensions] = sweep.next().value ?? [];
+    if (!each) sweep = undefined;
+    else if (extensions?.areOver) extensionsOf.delete(each);
+  }
   const extensions = extensionsOf.get(token) ?? new PendingExtensions();
   extensionsOf.set(token, extensions);
   return extensions;

@@ -84,7 +84,11 @@ export class PendingExtensions {
   }
 
   add(ttl: number, request: { readonly end: number }): void {
-    this.#all = [...(this.#all ?? []), { ttl, request }];
+    // It replaces those with the same ttl that end no later. The end of a request in flight is not known yet.
+    const others = this.#all?.filter(
+      (each) => each.ttl !== ttl || request.end === Infinity || each.request.end > request.end,
+    );
+    this.#all = [...(others ?? []), { ttl, request }];
   }
 
   /**

@@ -50,6 +50,7 @@ export class HeldLeases implements Leases {
   static readonly name = 'Leases';
   declare readonly [Symbol.asyncDispose]: () => Promise<void>;
   readonly #leases: readonly Lease[];
+  #byName: Map<string, Lease> | undefined;
   #signal: AbortSignal | undefined;
 
   constructor(leases: readonly Lease[]) {
@@ -100,7 +101,8 @@ export class HeldLeases implements Leases {
   }
 
   of(name: string): Lease {
-    const lease = this.#leases.find((lease) => lease.name === name);
+    this.#byName ??= new Map(this.#leases.map((lease) => [lease.name, lease]));
+    const lease = this.#byName.get(name);
     if (!lease) throw new RangeError(`None of these leases is on ${lockNamed(name)}`);
     return lease;
   }

@@ -121,3 +121,16 @@ describe('while a renewal is in flight', () => {
     await assertFree(other, 'import');
   });
 });
+
+for (const which of ['other tickets', 'the same ticket']) {
+  test(`an adoption does not check the time of each earlier adoption of ${which}`, async (t) => {
+    let lease = await acquire(store, 'first');
+    for (let index = 0; index < 500; index++) {
+      if (which === 'other tickets') lease = await acquire(store, `${index}`);
+      lease = (await adopt(other, lease.handOver())) ?? assert.fail('not adopted');
+    }
+    const readings = t.mock.method(clock, 'monotonic').mock;
+    assert.ok(await adopt(store, lease.handOver()));
+    assert.ok(readings.callCount() < 100, `${readings.callCount()} readings of the clock`);
+  });
+}
