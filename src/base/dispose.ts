@@ -5,3 +5,16 @@
  */
 export const asyncDispose: typeof Symbol.asyncDispose =
   Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose');
+
+/**
+ * Returns the method that ends a store's watch. A custom store uses the global symbol, which may be missing, or may have
+ * been defined after Dlock was loaded.
+ */
+export function disposerOf(watch: AsyncDisposable): () => PromiseLike<void> {
+  return (watch?.[asyncDispose] ?? watch?.[Symbol.asyncDispose])?.bind?.(watch);
+}
+
+/** Creates a watch that a custom store can wrap, and end by the global symbol, too. */
+export function disposable(dispose: () => PromiseLike<void>): AsyncDisposable {
+  return Object.assign({ [asyncDispose]: dispose }, { [Symbol.asyncDispose]: dispose });
+}

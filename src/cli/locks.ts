@@ -1,4 +1,5 @@
 /** Runs the command under the locks that the user named: one lock, several, or one lock once per period. */
+import { asyncDispose } from '../base/dispose.js';
 import {
   AcquireTimeoutError,
   acquireAll,
@@ -31,7 +32,7 @@ export async function runUnderLocks(
   try {
     await body(leases);
   } catch (error) {
-    await leases[Symbol.asyncDispose]();
+    await leases[asyncDispose]();
     throw error;
   }
   if (!(await leases.release())) throw leases.signal.reason;

@@ -48,7 +48,7 @@ export interface Leases extends AsyncDisposable, Iterable<Lease> {
 export class HeldLeases implements Leases {
   /** For messages: see `HeldLease`. */
   static readonly name = 'Leases';
-  declare readonly [Symbol.asyncDispose]: () => Promise<void>;
+  declare readonly [asyncDispose]: () => Promise<void>;
   readonly #leases: readonly Lease[];
   #byName: Map<string, Lease> | undefined;
   #signal: AbortSignal | undefined;

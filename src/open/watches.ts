@@ -1,5 +1,5 @@
 /** The watches of an opened store. They have connections of their own, and outlive the client on which they began. */
-import { asyncDispose } from '../base/dispose.js';
+import { asyncDispose, disposable } from '../base/dispose.js';
 import type { LockStore, News } from '../index.js';
 
 interface Watch {
@@ -20,7 +20,7 @@ export class Watches {
       await this.#remove(watch);
       throw error;
     });
-    return { [asyncDispose]: () => this.#remove(watch) };
+    return disposable(() => this.#remove(watch));
   }
 
   /** Wakes each caller afterwards, since its lock may have been released while nothing was listening. */

@@ -1,4 +1,5 @@
 /** Runs a case, and then ends the watches and waits that it has started. */
+import { disposerOf } from '../base/dispose.js';
 import type { Case, Context } from './fixture.js';
 
 /** The part of the context that needs no clean-up. */
@@ -11,7 +12,7 @@ export async function runCase(run: Case['run'], context: CaseContext): Promise<v
     const watch = await store.watch?.(context.lock, wake);
     if (!watch) throw new Error('The store has no watch');
     const stop = async () => {
-      if (stops.delete(stop)) await watch[Symbol.asyncDispose]();
+      if (stops.delete(stop)) await disposerOf(watch)();
     };
     stops.add(stop);
     return stop;

@@ -3,7 +3,9 @@
  * sleep. If the store cannot notify it, the sleep is as long as `approach.ts` says for a process with a place in the
  * store's queue, and otherwise as `polling-backoff.ts` says.
  */
+
 import { clock } from '../base/clock.js';
+import { disposerOf } from '../base/dispose.js';
 import { growingPauses, spread } from '../base/pauses.js';
 import type { Refusal } from '../lease/attempt.js';
 import type { Lock } from '../lease/request.js';
@@ -135,7 +137,7 @@ export class WakeUps {
   }
 
   close(): void {
-    this.#watch?.then((opened) => opened?.[Symbol.asyncDispose]()).catch(() => {});
+    this.#watch?.then((opened) => opened && disposerOf(opened)()).catch(() => {});
     this.#watch = undefined;
     this.patience = this.#lock.store.watch ? undefined : pollingPatience;
   }

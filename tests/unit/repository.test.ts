@@ -73,3 +73,10 @@ test('each source file begins with a comment about its purpose, and has no defau
     assert.doesNotMatch(text, /^\s*(export default|await using)/m, file);
   }
 });
+
+test('only one file reads Symbol.asyncDispose, which is missing under Jest 29', () => {
+  const readers = files.filter((file) =>
+    readFileSync(join(source, file), 'utf8').includes('Symbol.asyncDispose'),
+  );
+  assert.deepEqual(readers, [join('base', 'dispose.ts')]);
+});

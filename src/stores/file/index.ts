@@ -4,6 +4,7 @@
  * @module dlock-js/file
  */
 
+import { disposable } from '../../base/dispose.js';
 import type { WithDurations } from '../../base/duration.js';
 import { shown } from '../../base/shown.js';
 import type { Attempt, LeaseOwner, LockStore, News } from '../../store.js';
@@ -104,6 +105,6 @@ export class FileStore implements LockStore {
     if (!(await this.#states.read(name))) await this.#states.create(name);
     const wakeFile = new WakeFile(this.#states.pathOf(name), this.#mailbox, wake);
     await wakeFile.open();
-    return { [Symbol.asyncDispose]: () => wakeFile.close() };
+    return disposable(() => wakeFile.close());
   }
 }

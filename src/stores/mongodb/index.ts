@@ -3,6 +3,7 @@
  *
  * @module dlock-js/mongodb
  */
+import { asyncDispose } from '../../base/dispose.js';
 import type { WithDurations } from '../../base/duration.js';
 import type { Attempt, LeaseOwner, LockStore, News, Query } from '../../store.js';
 import { CasLocks, type LockSnapshot } from '../shared/cas/cas-locks.js';
@@ -146,7 +147,7 @@ export class MongoStore implements LockStore {
       await this.#requests.upsert(readableId(name), ensureWatched);
       return watch;
     } catch (error) {
-      await watch[Symbol.asyncDispose]();
+      await watch[asyncDispose]();
       throw error;
     }
   }

@@ -5,6 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import { asyncDispose } from '../../base/dispose.js';
 import type { WithDurations } from '../../base/duration.js';
 import { within } from '../../base/time-limit.js';
 import type { Attempt, LeaseOwner, LockStore, News, Query } from '../../store.js';
@@ -240,7 +241,7 @@ export class PostgresStore implements LockStore {
       await within(this.timeout, 'not watching', marked, 'idle');
       return watch;
     } catch (error) {
-      await watch[Symbol.asyncDispose]();
+      await watch[asyncDispose]();
       throw error;
     }
   }

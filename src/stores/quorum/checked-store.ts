@@ -1,4 +1,5 @@
 /** Sends requests to the store of a member, and checks its answers: a quorum may contain stores of the user's own. */
+import { disposerOf } from '../../base/dispose.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { parseBoolean, unexpected } from '../shared/replies.js';
 import { Backlog } from './backlog.js';
@@ -54,7 +55,7 @@ export class CheckedStore {
   async watch(name: string, wake: () => void): Promise<AsyncDisposable> {
     if (!this.#store.watch) throw new TypeError('it wakes nobody');
     const watch = await this.#store.watch(name, wake);
-    if (typeof watch?.[Symbol.asyncDispose] !== 'function') throw unexpected(watch);
+    if (typeof disposerOf(watch) !== 'function') throw unexpected(watch);
     return watch;
   }
 

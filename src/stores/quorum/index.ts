@@ -3,7 +3,9 @@
  *
  * @module dlock-js/quorum
  */
+
 import { clock, idlePause } from '../../base/clock.js';
+import { disposable, disposerOf } from '../../base/dispose.js';
 import type { WithDurations } from '../../base/duration.js';
 import { combined, counterOf, type LockCounter } from '../../base/lock-counter.js';
 import { doneToken } from '../../base/names.js';
@@ -180,13 +182,12 @@ export class QuorumStore implements LockStore {
     // Closes in the background. A member may still wake until its watch is closed.
     const close = async () => {
       isClosed = true;
-      for (const watch of watches)
-        watch.then((opened) => opened[Symbol.asyncDispose]()).catch(() => {});
+      for (const watch of watches) watch.then((opened) => disposerOf(opened)()).catch(() => {});
     };
     const poll = new Poll<Promise<AsyncDisposable>, AsyncDisposable>(this.#majority, () => true);
     poll.ask(watches, (watch) => watch);
     await poll.until(() => poll.isWon || poll.isFailed);
-    if (poll.isWon) return { [Symbol.asyncDispose]: close };
+    if (poll.isWon) return disposable(close);
     await close();
     throw poll.undecided();
   }

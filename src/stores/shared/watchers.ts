@@ -1,4 +1,5 @@
 /** The watchers of the locks in a store that receives notifications. */
+import { disposable } from '../../base/dispose.js';
 import { callBack } from '../../base/next-tick.js';
 import type { News } from '../../store.js';
 
@@ -41,7 +42,7 @@ export class Watchers {
     };
     try {
       await subscribe();
-      return { [Symbol.asyncDispose]: stop };
+      return disposable(stop);
     } catch (error) {
       await stop();
       throw error;

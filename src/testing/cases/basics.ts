@@ -1,6 +1,8 @@
 /** Cases about acquiring and releasing a lock. */
+
 import assert from 'node:assert/strict';
 import { tryAcquire } from 'dlock-js';
+import { asyncDispose } from '../../base/dispose.js';
 import { assertFree, assertTaken, type Case, thief } from '../fixture.js';
 
 export const basics: Case[] = [
@@ -68,7 +70,7 @@ export const basics: Case[] = [
       const second = await tryAcquire(other, lock);
       assert.ok(second);
       assert.equal(await first?.release(), true, 'answers what the first call did');
-      await first?.[Symbol.asyncDispose]();
+      await first?.[asyncDispose]();
       assert.equal(await store.release(lock, first?.token ?? ''), false);
       await assertTaken(store, lock);
       assert.equal(await second.release(), true);

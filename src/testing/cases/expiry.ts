@@ -1,6 +1,8 @@
 /** Cases about locks that expire. */
+
 import assert from 'node:assert/strict';
 import type { Lease } from 'dlock-js';
+import { asyncDispose } from '../../base/dispose.js';
 import { assertFree, assertTaken, type Case, short, takeWhenFree, thief } from '../fixture.js';
 import { assertExpires, shortLease } from '../timing.js';
 
@@ -22,7 +24,7 @@ export const expiry: Case[] = [
       const lease = await shortLease(store, lock);
       await takeWhenFree(other, lock, thief);
       assert.equal(await lease.release(), false);
-      await lease[Symbol.asyncDispose]();
+      await lease[asyncDispose]();
       await assertTaken(store, lock);
       assert.equal(await other.extend(lock, thief, 60_000), true);
       assert.equal(await other.release(lock, thief), true);

@@ -248,10 +248,23 @@ test('signals, `Leases` and disposal work in a node:vm context, in which some te
       const leases = await acquireAll(store, ['a', 'b']);
       await leases[Symbol.for('Symbol.asyncDispose')]();
       console.log((await tryAcquire(store, 'a')).held);
+      await (await store.watch('c', () => {}))[Symbol.for('Symbol.asyncDispose')]();
+      // The key of a custom store's watch, with a compiler's symbol and without one.
+      for (const key of [Symbol.for('Symbol.asyncDispose'), vm.runInContext('Symbol.asyncDispose', context)]) {
+        const custom = new MemoryStore();
+        const stop = new AbortController();
+        const alive = setTimeout(() => {}, 30_000);
+        custom.watch = async () => {
+          stop.abort();
+          return { [key]: async () => (console.log('closed'), clearTimeout(alive)) };
+        };
+        await custom.acquire('a', '${thief}', 60_000);
+        await acquire(custom, 'a', { signal: stop.signal }).catch(() => {});
+      }
     }
     main();
   `);
-  assert.deepEqual([stdout, stderr], ['true enough\ntrue', '']);
+  assert.deepEqual([stdout, stderr], ['true enough\ntrue\nclosed\nclosed', '']);
 });
 
 test('the library works in a runtime without startup snapshots, such as Bun before 1.4', async () => {
