@@ -29,6 +29,9 @@ export const measure: Measure = {
   async run(bench) {
     const { able: here, unable } = able('processes');
     const onWire = here.filter(({ server }) => server === 'redis' || server === 'memcached');
+    // The proxies run in this process, which stands still while it loads a library and creates its first client.
+    (await openNodeRedis(bench.addresses.redis)).destroy();
+    (await openMemcached(bench.addresses.memcached)).shutdown();
     const rows = await Promise.all(
       onWire.map(async (contestant) => ({
         contestant,
