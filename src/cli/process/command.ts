@@ -1,9 +1,10 @@
 /** The command that runs under the lease: how it is started, signalled and stopped. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { type Moment, now } from '../../base/clock.js';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';
-import { groupOf } from './list.js';
+import { groupOf, startOf } from './list.js';
 import { markVariable, ProcessTree } from './tree.js';
 
 /** The command could not be started. */
@@ -28,6 +29,8 @@ export class Command {
   readonly ended: Promise<ExitStatus>;
   readonly #process: ChildProcess;
   readonly #tree: ProcessTree | undefined;
+  /** When it started, also in hundredths of a second since Linux booted. Those are NaN on other systems. */
+  readonly #started: { readonly at: Moment; readonly ticks: number };
 
   /**
    * Starts the command without a shell and without pipes: it inherits dlock's stdin, stdout and stderr. It also
@@ -42,9 +45,11 @@ export class Command {
     delete env.DLOCK_MAX_HOLD;
     if (maxHold < Infinity) env.DLOCK_MAX_HOLD = `${maxHold}`;
     if (fence !== undefined) env.DLOCK_FENCE = `${fence}`;
+    const at = now();
     this.#process = start(command, commandArguments, env);
     const { pid } = this.#process;
     this.pid = pid;
+    this.#started = { at, ticks: Number(pid && startOf(pid)) };
     if (pid !== undefined) {
       this.#tree = new ProcessTree({ pid, isRunning: () => this.#isRunning() }, mark);
     }
@@ -77,6 +82,17 @@ export class Command {
     await this.#tree?.stop(grace);
     for (const warning of this.#tree?.warnings ?? []) warn(warning);
     if (!this.#tree?.notPermitted.size) await this.ended;
+  }
+
+  /** See {@link ProcessTree.spareFrom}. */
+  spareFrom(moment: Moment): void {
+    const { at, ticks } = this.#started;
+    this.#tree?.spareFrom(ticks + (moment - at) / 10);
+  }
+
+  /** See {@link ProcessTree.keepFound}. */
+  keepFound(): void {
+    this.#tree?.keepFound();
   }
 
   /** Waits for all that the command has started: see {@link ProcessTree.drain}. */

@@ -1,6 +1,6 @@
 /** Supervises the command while it runs: forwards signals to it, and stops it before its lease ends. */
 import { randomUUID } from 'node:crypto';
-import { pause } from '../../base/clock.js';
+import { type Moment, now, pause } from '../../base/clock.js';
 import type { Lease, Leases } from '../../index.js';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';
@@ -44,6 +44,11 @@ export async function supervise(
     }
     const command = new Command(settings, fence, mark);
     const routeOf = forwardSignals(signals, command, probe, reporter);
+    const sentAt = new Map<NodeJS.Signals, Moment>();
+    signals.on('signal', (signal) => {
+      sentAt.set(signal, now() - groupDelay);
+      command.keepFound();
+    });
     const stop = () => {
       const timeLeft = guarded.grace();
       watchdog.setDeadline(timeLeft, timeLeft);
@@ -67,6 +72,8 @@ export async function supervise(
     if (typeof status === 'number') return status;
     // A shell dies of a signal, and does not pass it on. Its child would go on working without the lock.
     const route = await routeOf(status);
+    // If dlock alone was told to end, it stops every process.
+    if (route === 'group' || !signals.isStopped) command.spareFrom(sentAt.get(status) ?? Infinity);
     if (route === 'group') {
       const drained = command.drain(status, guarded.grace(), (pids) =>
         reporter.tell('info', `keeping the lock until process ${pids.join(', ')} has ended`),

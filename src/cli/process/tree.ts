@@ -39,6 +39,9 @@ export class ProcessTree {
   readonly notPermitted = new Set<number>();
   /** False once the system did not list its processes. Some may then have got no signal. */
   #isListed = true;
+  /** The result of the latest search. */
+  #found: Process[] = [];
+  #sparedFrom = Infinity;
 
   /** @param mark the last word of {@link markVariable} in the environment of the command. */
   constructor(root: Root | undefined, mark: string, listAll = listProcesses) {
@@ -61,6 +64,21 @@ export class ProcessTree {
   /** Notes the present processes. One that has lost the mark cannot be found once its parent has ended. */
   remember(): void {
     this.#list();
+  }
+
+  /**
+   * Processes that start from this time on belong to the tree only as long as their parent does. That spares a service
+   * which a script's trap starts.
+   *
+   * @param started as in {@link Process} on Linux. NaN spares no process.
+   */
+  spareFrom(started: number): void {
+    this.#sparedFrom = started;
+  }
+
+  /** Keeps even the late processes of the latest search, since a further signal may end their parents in mid-work. */
+  keepFound(): void {
+    for (const { pid, started } of this.#found) this.#known.set(pid, started);
   }
 
   /** Sends SIGTERM to all processes, and SIGKILL to those that still run after `grace` milliseconds. */
@@ -99,7 +117,10 @@ export class ProcessTree {
         const hasLeft = groupOf(pid) !== group;
         if (!hasLeft && now() < graceEnd) continue;
         orphans.add(pid);
-        if (hasLeft || ignores(pid, signal)) this.#signal(pid, 'SIGTERM');
+        if (hasLeft || ignores(pid, signal)) {
+          this.keepFound();
+          this.#signal(pid, 'SIGTERM');
+        }
         this.#signal(pid, 'SIGCONT');
       }
     };
@@ -117,6 +138,7 @@ export class ProcessTree {
     for (let round = 0; round === 0 || (round < 20 && now() < end); round++) {
       const others = this.#list().filter(({ pid }) => !signalled.has(pid));
       if (others.length === 0) return;
+      this.keepFound();
       for (const { pid } of others) {
         signalled.add(pid);
         for (const signal of signals) this.#signal(pid, signal);
@@ -167,7 +189,8 @@ export class ProcessTree {
     const root = this.#root?.isRunning() ? this.#root.pid : undefined;
     const isKnown = ({ pid, started }: Process) => pid === root || this.#known.get(pid) === started;
     const isMarked = ({ pid }: Process) => readProcessEnv(pid, markVariable).includes(this.#mark);
-    const tree = new Set(all.filter((each) => isKnown(each) || isMarked(each)));
+    const isLate = ({ started }: Process) => Number(started) >= this.#sparedFrom;
+    const tree = new Set(all.filter((each) => isKnown(each) || (!isLate(each) && isMarked(each))));
     const pids = new Set([...tree].map(({ pid }) => pid));
     // Add children until there are no more.
     for (let size = -1; size !== tree.size; ) {
@@ -177,7 +200,8 @@ export class ProcessTree {
         if (tree.has(each)) pids.add(each.pid);
       }
     }
-    for (const { pid, started } of tree) this.#known.set(pid, started);
-    return parentsFirst([...tree]);
+    for (const each of tree) if (!isLate(each)) this.#known.set(each.pid, each.started);
+    this.#found = parentsFirst([...tree]);
+    return this.#found;
   }
 }

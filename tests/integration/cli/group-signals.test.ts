@@ -29,6 +29,10 @@ async function start(script: string, ...options: string[]) {
   ended.stderr.on('data', (data) => (stderr += data));
   await eventually('the worker runs', async () => (await lines(log)).length > 0, 60_000);
   const worker = Number((await lines(log))[0]);
+  await eventually('the worker is too old to count as started by a trap', async () => {
+    const { stdout: ticks } = await execa('cut', ['-d', ' ', '-f', '22', '/proc/self/stat']);
+    return Number(ticks) > Number(startOf(worker)) + 10;
+  });
   return {
     store,
     worker,
@@ -60,6 +64,29 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
       await run.finish();
       assert.equal((await run.ended).signal, signal);
       assert.match(`${await run.received()}`, received);
+      assert.equal(await run.next(), 0);
+    });
+  }
+
+  for (const [signal, detach, shell] of [
+    ['SIGTERM', 'nohup', 'exec bash'],
+    ['SIGINT', 'setsid', 'exec bash'],
+    // The trap is that of an inner script, which outlives the command.
+    ['SIGTERM', 'setsid', 'bash'],
+  ] as const) {
+    test(`${signal}, ${shell}: a service that a trap starts with ${detach} runs on, and only the worker keeps the lock`, async (t) => {
+      const log = fresh('service');
+      const trap = `sleep 1; ${detach} sleep 100 >/dev/null 2>&1 & echo \\$! > ${log}; sleep 0.3`;
+      const run = await start(`${shell} -c 'trap "${trap}" EXIT; sh -c "$WORKER" & wait'`);
+      run.signal(signal);
+      await eventually('the service runs', async () => (await lines(log)).length > 0);
+      const service = Number((await lines(log))[0]);
+      t.after(() => startOf(service) && process.kill(service));
+      await run.waits();
+      assert.equal(await run.next(), 75);
+      await run.finish();
+      await run.ended;
+      assert.ok(startOf(service));
       assert.equal(await run.next(), 0);
     });
   }
