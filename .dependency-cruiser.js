@@ -68,7 +68,7 @@ export default {
         name: `${folder} knows public names only`,
         severity: 'error',
         from: { path: folder },
-        to: { path: '^src/', pathNot: [folder, '^src/index\\.ts$'] },
+        to: { path: '^src/', pathNot: [folder, '^src/index\\.ts$', '^src/base/dispose\\.ts$'] },
       },
       {
         name: `nobody knows ${folder}`,

@@ -204,7 +204,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'the queue never closes its watch',
     file: 'waiting/wake-ups.ts',
-    text: 'this.#watch?.then((opened) => opened?.[Symbol.asyncDispose]()).catch(() => {});',
+    text: 'this.#watch?.then((opened) => opened && disposerOf(opened)()).catch(() => {});',
     replacement: '',
   },
   {
@@ -234,7 +234,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'an answer from before the call is enough to report "held"',
     file: 'waiting/local-queue.ts',
-    text: 'this.#heldUntil >= waiter.since ||',
+    text: 'this.wasHeldSince(waiter.since) ||',
     replacement: 'this.#heldUntil > 0 ||',
   },
   {
