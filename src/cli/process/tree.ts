@@ -118,7 +118,7 @@ export class ProcessTree {
         if (!hasLeft && now() < graceEnd) continue;
         orphans.add(pid);
         if (hasLeft || ignores(pid, signal)) {
-          this.keepFound();
+          this.#keepDescendants(pid);
           this.#signal(pid, 'SIGTERM');
         }
         this.#signal(pid, 'SIGCONT');
@@ -143,6 +143,16 @@ export class ProcessTree {
         signalled.add(pid);
         for (const signal of signals) this.#signal(pid, signal);
       }
+    }
+  }
+
+  /** Like `keepFound`, for a signal to one process. */
+  #keepDescendants(ancestor: number): void {
+    const family = new Set([ancestor]);
+    for (const { pid, parent, started } of this.#found) {
+      if (!family.has(parent)) continue;
+      family.add(pid);
+      this.#known.set(pid, started);
     }
   }
 

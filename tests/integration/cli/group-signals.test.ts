@@ -91,6 +91,21 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
     });
   }
 
+  test('SIGTERM for one worker spares the service of a trap that is still running', async (t) => {
+    const log = fresh('service');
+    const trap = `sleep 1; setsid sleep 100 >/dev/null 2>&1 & echo \\$! > ${log}; sleep 3`;
+    const script = `bash -c 'trap "${trap}" EXIT; (trap "" HUP; sh -c "$WORKER" &); sleep 100'`;
+    const run = await start(script, '--grace', '2s');
+    run.signal('SIGHUP');
+    await eventually('the service runs', async () => (await lines(log)).length > 0);
+    const service = Number((await lines(log))[0]);
+    t.after(() => startOf(service) && process.kill(service));
+    await eventually('the worker is told', async () => (await run.received()).length > 0);
+    await run.finish();
+    await run.ended;
+    assert.ok(startOf(service));
+  });
+
   test('a worker that ignores the signal is left alone for --grace', async () => {
     const run = await start('sh -c "$WORKER" & wait', '--grace', '1h', '--ttl', '3h');
     run.signal('SIGINT');
