@@ -94,12 +94,12 @@ export class Items {
   }
 
   /** Writes an item in any case. */
-  set(key: string, value: string, lifetime: number): Promise<boolean> {
+  async set(key: string, value: string, lifetime: number): Promise<boolean> {
     return replyIs('STORED', this.#write('set', key, value, lifetime));
   }
 
   /** Appends text to an item, even if it has changed, and keeps its lifetime. Resolves to false if there is none. */
-  append(key: string, text: string): Promise<boolean> {
+  async append(key: string, text: string): Promise<boolean> {
     return replyIs('STORED', this.#write('append', key, text, 0));
   }
 
