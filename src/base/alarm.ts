@@ -1,6 +1,6 @@
 /** A timer that can be set again, for a moment in the time of leases or for a number of milliseconds. */
 import { AsyncResource } from 'node:async_hooks';
-import { clock, type Moment, now, type TimerKind } from './clock.js';
+import { clock, epoch, type Moment, now, type TimerKind } from './clock.js';
 import { callBack } from './next-tick.js';
 
 /**
@@ -10,7 +10,7 @@ import { callBack } from './next-tick.js';
 const longestDelay = 1_000;
 
 /**
- * The alarms that are due within `longestDelay`, by their moment. Node.js ends a tick after each timer. So the first
+ * The alarms that are set for a moment, by that moment. Node.js ends a tick after each timer. So the first
  * timer of a moment rings all its alarms, and a store can send their renewals in one request.
  */
 const dueTogether = new Map<Moment, Set<Alarm>>();
@@ -22,6 +22,7 @@ export class Alarm extends AsyncResource {
   #timer: unknown;
   /** Its key in `dueTogether`, while it is there. */
   #due: Moment | undefined;
+  #epoch = epoch;
 
   constructor(ring: () => void, kind: TimerKind = 'idle') {
     super('dlock.Alarm');
@@ -31,12 +32,18 @@ export class Alarm extends AsyncResource {
 
   /** Rings at a moment in the time of leases. If the machine was suspended then, within a second after it wakes. */
   set(due: Moment): void {
+    this.#setFor(due, true);
+  }
+
+  #setFor(due: Moment, isNew: boolean): void {
     const left = due - now();
     this.#setTimer(Math.min(left, longestDelay), () => {
-      if (due > now()) this.set(due);
+      if (due > now()) this.#setFor(due, false);
       else this.#ringTogether(due);
     });
-    if (left > longestDelay) return;
+    // Most leases end before their first timer fires, and save the cost of an entry.
+    if (isNew && left > longestDelay) return;
+    this.#epoch = epoch;
     this.#due = due;
     dueTogether.set(due, (dueTogether.get(due) ?? new Set<Alarm>()).add(this));
   }
@@ -71,7 +78,7 @@ export class Alarm extends AsyncResource {
     const others = [...(dueTogether.get(due) ?? [])];
     this.#ringNow();
     for (const other of others) {
-      if (other.#due !== due) continue;
+      if (other.#due !== due || other.#epoch !== epoch) continue;
       other.cancel();
       other.#ringNow();
     }

@@ -45,10 +45,13 @@ const systemClock: Clock = {
 
 /** The clock in use. */
 export let clock = systemClock;
+/** Counts the replacements of the clock. Moments of different epochs cannot be compared. */
+export let epoch = 0;
 
 /** Replaces the clock, for tests. Without an argument it restores the system's clock. */
 export function useClock(replacement: Clock = systemClock): void {
   clock = replacement;
+  epoch += 1;
   suspended = 0;
   ahead = Infinity;
 }

@@ -146,3 +146,17 @@ test('the alarms of one moment ring once and in one tick, unless an earlier one 
   await clock.advance(5_000);
   assert.deepEqual(rung, ['last', 'next tick', 'moved']);
 });
+
+test('alarms also ring together after a blocked event loop, but not with those of an earlier clock', async () => {
+  const rung: string[] = [];
+  const due = now() + 5_000;
+  new Alarm(() => rung.push('left over')).set(due);
+  await clock.advance(4_500);
+  clock.install();
+  new Alarm(() => process.nextTick(() => rung.push('next tick'))).set(due);
+  new Alarm(() => rung.push('second')).set(due);
+  await clock.advance(1_500);
+  clock.block(4_000);
+  await clock.advance(0);
+  assert.deepEqual(rung, ['second', 'next tick']);
+});
