@@ -180,7 +180,11 @@ export class Queues {
   ): Promise<boolean | undefined> {
     const [, key] = this.#keys(name);
     const ids = [head, ...waiting].join(' ');
-    return this.#items.put(key, ids, life, seen).catch(() => undefined);
+    try {
+      return await this.#items.put(key, ids, life, seen);
+    } catch {
+      return undefined;
+    }
   }
 
   #keys(name: string): [lock: string, queue: string] {
