@@ -16,7 +16,7 @@ import { resp } from '../../support/proxy/resp.js';
 export const clock = useFakeClock();
 export const options = { ttl: 30_000, timeout: 300_000 };
 
-/** By the scheme of the URL. The patterns match what is not counted: logins, logouts, pings and subscriptions. */
+/** The protocol of each URL scheme. Its pattern keeps logins, logouts, pings and subscriptions out of the count. */
 const protocols: Record<string, [Framing, RegExp?]> = {
   'redis:': [resp, /^\S+\s+\S+\s+(hello|ping|(un)?subscribe)\s/i],
   'postgres:': [postgres, /^[\0X]|^Q.{4}(SELECT pg_backend_pid|SELECT 1\0|(UN)?LISTEN)/s],
