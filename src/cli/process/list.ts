@@ -109,3 +109,21 @@ function read(path: string): string {
     return '';
   }
 }
+
+/** The chosen processes and their descendants. */
+export function withDescendants(
+  all: readonly Process[],
+  isChosen: (each: Process) => boolean,
+): Set<Process> {
+  const family = new Set(all.filter(isChosen));
+  const pids = new Set([...family].map(({ pid }) => pid));
+  // Add children until there are no more.
+  for (let size = -1; size !== family.size; ) {
+    size = family.size;
+    for (const each of all) {
+      if (pids.has(each.parent)) family.add(each);
+      if (family.has(each)) pids.add(each.pid);
+    }
+  }
+  return family;
+}

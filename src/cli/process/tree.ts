@@ -14,6 +14,7 @@ import {
   parentsFirst,
   readProcessEnv,
   startOf,
+  withDescendants,
 } from './list.js';
 
 /** The variable that holds the marks: one for each dlock around a process, the outermost first. */
@@ -42,6 +43,8 @@ export class ProcessTree {
   /** The result of the latest search. */
   #found: Process[] = [];
   #sparedFrom = Infinity;
+  /** The start times of the processes that the latest search has spared, by pid. Their children are spared, too. */
+  #spared = new Map<number, string>();
 
   /** @param mark the last word of {@link markVariable} in the environment of the command. */
   constructor(root: Root | undefined, mark: string, listAll = listProcesses) {
@@ -68,7 +71,7 @@ export class ProcessTree {
 
   /**
    * Processes that start from this time on belong to the tree only as long as their parent does. That spares a service
-   * which a script's trap starts.
+   * which a script's trap starts. Once `stop` has sent a signal, no further service is spared.
    *
    * @param started as in {@link Process} on Linux. NaN spares no process.
    */
@@ -78,7 +81,7 @@ export class ProcessTree {
 
   /** Keeps even the late processes of the latest search, since a further signal may end their parents in mid-work. */
   keepFound(): void {
-    for (const { pid, started } of this.#found) this.#known.set(pid, started);
+    this.#keep(this.#found);
   }
 
   /** Sends SIGTERM to all processes, and SIGKILL to those that still run after `grace` milliseconds. */
@@ -118,7 +121,7 @@ export class ProcessTree {
         if (!hasLeft && now() < graceEnd) continue;
         orphans.add(pid);
         if (hasLeft || ignores(pid, signal)) {
-          this.#keepDescendants(pid);
+          this.#keep(withDescendants(running, (each) => each.pid === pid));
           this.#signal(pid, 'SIGTERM');
         }
         this.#signal(pid, 'SIGCONT');
@@ -138,7 +141,9 @@ export class ProcessTree {
     for (let round = 0; round === 0 || (round < 20 && now() < end); round++) {
       const others = this.#list().filter(({ pid }) => !signalled.has(pid));
       if (others.length === 0) return;
-      this.keepFound();
+      this.#keep(others);
+      // A process may start a child just before its signal, or because of it.
+      this.#sparedFrom = Infinity;
       for (const { pid } of others) {
         signalled.add(pid);
         for (const signal of signals) this.#signal(pid, signal);
@@ -146,14 +151,8 @@ export class ProcessTree {
     }
   }
 
-  /** Like `keepFound`, for a signal to one process. */
-  #keepDescendants(ancestor: number): void {
-    const family = new Set([ancestor]);
-    for (const { pid, parent, started } of this.#found) {
-      if (!family.has(parent)) continue;
-      family.add(pid);
-      this.#known.set(pid, started);
-    }
+  #keep(processes: Iterable<Process>): void {
+    for (const { pid, started } of processes) this.#known.set(pid, started);
   }
 
   #signal(pid: number, signal: NodeJS.Signals): void {
@@ -200,18 +199,16 @@ export class ProcessTree {
     const isKnown = ({ pid, started }: Process) => pid === root || this.#known.get(pid) === started;
     const isMarked = ({ pid }: Process) => readProcessEnv(pid, markVariable).includes(this.#mark);
     const isLate = ({ started }: Process) => Number(started) >= this.#sparedFrom;
-    const tree = new Set(all.filter((each) => isKnown(each) || (!isLate(each) && isMarked(each))));
-    const pids = new Set([...tree].map(({ pid }) => pid));
-    // Add children until there are no more.
-    for (let size = -1; size !== tree.size; ) {
-      size = tree.size;
-      for (const each of all) {
-        if (pids.has(each.parent)) tree.add(each);
-        if (tree.has(each)) pids.add(each.pid);
-      }
-    }
-    for (const each of tree) if (!isLate(each)) this.#known.set(each.pid, each.started);
+    const wasSpared = ({ pid, started }: Process) => this.#spared.get(pid) === started;
+    const late = withDescendants(all, (each) => isLate(each) || wasSpared(each));
+    const tree = withDescendants(
+      all,
+      (each) => isKnown(each) || (!late.has(each) && isMarked(each)),
+    );
+    const spared = [...late].filter((each) => !tree.has(each));
+    this.#spared = new Map(spared.map(({ pid, started }) => [pid, started]));
     this.#found = parentsFirst([...tree]);
+    this.#keep(this.#found.filter((each) => !late.has(each)));
     return this.#found;
   }
 }

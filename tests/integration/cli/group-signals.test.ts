@@ -1,6 +1,6 @@
 /** A signal to dlock's whole process group ends a script, but not yet the script's worker. */
 import assert from 'node:assert/strict';
-import { describe, test } from 'node:test';
+import { describe, type TestContext, test } from 'node:test';
 import { execa } from 'execa';
 import { startOf } from '../../../src/cli/process/list.js';
 import { eventually } from '../../../src/testing/fixture.js';
@@ -22,7 +22,18 @@ async function start(script: string, ...options: string[]) {
     (name) => `trap 'echo ${name} >> ${log}' ${name}`,
   );
   const WORKER = ['exec >&- 2>&-', ...traps, `echo $$ >> ${log}`, block].join('; ');
-  const args = [cli, '--grace', '100ms', ...options, 'job', '--', 'sh', '-c', `${script}; true`];
+  const args = [
+    cli,
+    '--verbose',
+    '--grace',
+    '100ms',
+    ...options,
+    'job',
+    '--',
+    'sh',
+    '-c',
+    `${script}; true`,
+  ];
   const env = { DLOCK_STORE: store, WORKER };
   const ended = execa(process.execPath, args, { env, detached: true, reject: false });
   let stderr = '';
@@ -39,11 +50,33 @@ async function start(script: string, ...options: string[]) {
     ended,
     finish,
     signal: (signal: NodeJS.Signals) => process.kill(-Number(ended.pid), signal),
+    sees: (signal: NodeJS.Signals) =>
+      eventually(`dlock sees ${signal}`, () => stderr.includes(signal), 60_000),
     waits: () => eventually('dlock waits', () => stderr.includes('keeping the lock'), 60_000),
     received: async () => (await lines(log)).slice(1),
     next: async () => (await dlock(['job', '--', 'true'], { store })).exitCode,
   };
 }
+
+/** A script that waits for `begin`, and then starts a process in the background. */
+function lateProcess(t: TestContext, detach = 'setsid') {
+  const [log, gate] = [fresh('late'), blockingScript()];
+  return {
+    script: `${gate.script}; ${detach} sleep 100 >/dev/null 2>&1 & echo $! > ${log}`,
+    /** Resolves to its pid. */
+    async begin() {
+      await gate.finish();
+      await eventually('the late process runs', async () => (await lines(log)).length > 0, 60_000);
+      const pid = Number((await lines(log))[0]);
+      t.after(() => startOf(pid) && process.kill(pid));
+      return pid;
+    },
+  };
+}
+
+/** A script for bash, which runs `trap` when a signal ends `body`. */
+const trapping = (trap: string, body = 'sh -c "$WORKER" & wait') =>
+  `bash -c 'end() { ${trap}; }; trap end EXIT; ${body}'`;
 
 describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
   for (const [script, signal, received] of [
@@ -68,20 +101,16 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
     });
   }
 
-  for (const [signal, detach, shell] of [
-    ['SIGTERM', 'nohup', 'exec bash'],
-    ['SIGINT', 'setsid', 'exec bash'],
-    // The trap is that of an inner script, which outlives the command.
-    ['SIGTERM', 'setsid', 'bash'],
+  for (const [signal, detach] of [
+    ['SIGTERM', 'nohup'],
+    ['SIGINT', 'setsid'],
   ] as const) {
-    test(`${signal}, ${shell}: a service that a trap starts with ${detach} runs on, and only the worker keeps the lock`, async (t) => {
-      const log = fresh('service');
-      const trap = `sleep 1; ${detach} sleep 100 >/dev/null 2>&1 & echo \\$! > ${log}; sleep 0.3`;
-      const run = await start(`${shell} -c 'trap "${trap}" EXIT; sh -c "$WORKER" & wait'`);
+    test(`${signal}: a service that a trap starts with ${detach} runs on, and only the worker keeps the lock`, async (t) => {
+      const late = lateProcess(t, detach);
+      const run = await start(`exec ${trapping(late.script)}`);
       run.signal(signal);
-      await eventually('the service runs', async () => (await lines(log)).length > 0);
-      const service = Number((await lines(log))[0]);
-      t.after(() => startOf(service) && process.kill(service));
+      await run.sees(signal);
+      const service = await late.begin();
       await run.waits();
       assert.equal(await run.next(), 75);
       await run.finish();
@@ -91,18 +120,69 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
     });
   }
 
-  test('SIGTERM for one worker spares the service of a trap that is still running', async (t) => {
-    const log = fresh('service');
-    const trap = `sleep 1; setsid sleep 100 >/dev/null 2>&1 & echo \\$! > ${log}; sleep 3`;
-    const script = `bash -c 'trap "${trap}" EXIT; (trap "" HUP; sh -c "$WORKER" &); sleep 100'`;
-    const run = await start(script, '--grace', '2s');
+  test('the service of an inner script runs on, even if dlock signals a worker during the trap', async (t) => {
+    const [late, trap] = [lateProcess(t), blockingScript()];
+    const body = '(trap "" HUP; sh -c "$WORKER" &); sleep 100';
+    const run = await start(trapping(`${late.script}; ${trap.script}`, body), '--grace', '2s');
     run.signal('SIGHUP');
-    await eventually('the service runs', async () => (await lines(log)).length > 0);
-    const service = Number((await lines(log))[0]);
-    t.after(() => startOf(service) && process.kill(service));
+    await run.sees('SIGHUP');
+    const service = await late.begin();
     await eventually('the worker is told', async () => (await run.received()).length > 0);
-    await run.finish();
+    await Promise.all([trap.finish(), run.finish()]);
     await run.ended;
+    assert.ok(startOf(service));
+  });
+
+  for (const [cause, grace] of [
+    ['dlock ends the worker', '100ms'],
+    ['the worker ends after a further signal', '1h'],
+  ] as const) {
+    test(`a worker's late child is stopped if ${cause}`, async (t) => {
+      const [late, trap, parent] = [lateProcess(t), blockingScript(), blockingScript()];
+      const body = `(trap "" HUP USR1; sh -c "$WORKER" & ${late.script}; ${parent.script}) & wait`;
+      const run = await start(
+        `exec ${trapping(trap.script, body)}`,
+        '--grace',
+        grace,
+        '--ttl',
+        '3h',
+      );
+      run.signal('SIGHUP');
+      await run.sees('SIGHUP');
+      const child = await late.begin();
+      await trap.finish();
+      await run.waits();
+      if (grace === '1h') {
+        run.signal('SIGUSR1');
+        await run.sees('SIGUSR1');
+        await parent.finish();
+      }
+      await run.finish();
+      await run.ended;
+      assert.ok(!startOf(child));
+    });
+  }
+
+  test('a child that a worker starts while dlock stops it is stopped, too, but an earlier service is not', async (t) => {
+    const [ofTrap, ofWorker] = [lateProcess(t), lateProcess(t)];
+    const worker = `(last() { ${ofWorker.script}; exit; }; trap last TERM; trap "" HUP; sh -c "$WORKER" & wait)`;
+    // The service starts its own child only during the stop.
+    const trap = `(${ofTrap.script}; wait) >/dev/null 2>&1 & true`;
+    const gate = blockingScript();
+    const run = await start(
+      `exec ${trapping(`${gate.script}; ${trap}`, `${worker} & wait`)}`,
+      '--grace',
+      '5s',
+    );
+    run.signal('SIGHUP');
+    await run.sees('SIGHUP');
+    await gate.finish();
+    await run.waits();
+    run.ended.kill('SIGTERM');
+    await eventually('the stop has begun', async () => (await run.received()).length > 0);
+    const [service, child] = await Promise.all([ofTrap.begin(), ofWorker.begin()]);
+    await run.ended;
+    assert.ok(!startOf(child));
     assert.ok(startOf(service));
   });
 
@@ -162,3 +242,20 @@ test('after a signal to dlock alone, a worker without its environment is stopped
   await run.ended;
   assert.ok(!startOf(run.worker));
 });
+
+for (const [signal, fate] of [
+  ['SIGTERM', 'is stopped'],
+  ['SIGHUP', 'runs on'],
+] as const) {
+  test(`after ${signal} to dlock alone, the service of a trap ${fate}`, {
+    skip: needsLinux,
+  }, async (t) => {
+    const late = lateProcess(t);
+    const run = await start(`exec ${trapping(late.script)}`);
+    run.ended.kill(signal);
+    const service = await late.begin();
+    await run.ended;
+    assert.ok(!startOf(run.worker));
+    assert.equal(startOf(service) ? 'runs on' : 'is stopped', fate);
+  });
+}
