@@ -8,9 +8,9 @@ export const asyncDispose: typeof Symbol.asyncDispose =
 
 /**
  * Returns the method that ends a store's watch. A custom store uses the global symbol, which may be missing, or may have
- * been defined after Dlock was loaded.
+ * been defined after Dlock was loaded. Undefined if the store has returned something other than a watch.
  */
-export function disposerOf(watch: AsyncDisposable): () => PromiseLike<void> {
+export function disposerOf(watch: AsyncDisposable): (() => PromiseLike<void>) | undefined {
   return (watch?.[asyncDispose] ?? watch?.[Symbol.asyncDispose])?.bind?.(watch);
 }
 

@@ -12,7 +12,10 @@ export async function runCase(run: Case['run'], context: CaseContext): Promise<v
     const watch = await store.watch?.(context.lock, wake);
     if (!watch) throw new Error('The store has no watch');
     const stop = async () => {
-      if (stops.delete(stop)) await disposerOf(watch)();
+      if (!stops.delete(stop)) return;
+      const dispose = disposerOf(watch);
+      if (!dispose) throw new TypeError('the watch has no method Symbol.asyncDispose');
+      await dispose();
     };
     stops.add(stop);
     return stop;

@@ -137,7 +137,7 @@ export class WakeUps {
   }
 
   close(): void {
-    this.#watch?.then((opened) => opened && disposerOf(opened)()).catch(() => {});
+    this.#watch?.then((opened) => opened && disposerOf(opened)?.()).catch(() => {});
     this.#watch = undefined;
     this.patience = this.#lock.store.watch ? undefined : pollingPatience;
   }

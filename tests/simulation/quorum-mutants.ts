@@ -126,7 +126,7 @@ export const quorumMutants: readonly Mutant[] = [
   {
     name: 'the quorum never closes its watches',
     file: 'stores/quorum/index.ts',
-    text: 'watch.then((opened) => disposerOf(opened)()).catch(() => {});',
+    text: 'watch.then((opened) => disposerOf(opened)?.()).catch(() => {});',
     replacement: 'watch.catch(() => {});',
   },
   {

@@ -55,7 +55,7 @@ export class CheckedStore {
   async watch(name: string, wake: () => void): Promise<AsyncDisposable> {
     if (!this.#store.watch) throw new TypeError('it wakes nobody');
     const watch = await this.#store.watch(name, wake);
-    if (typeof disposerOf(watch) !== 'function') throw unexpected(watch);
+    if (!disposerOf(watch)) throw unexpected(watch);
     return watch;
   }
 

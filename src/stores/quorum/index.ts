@@ -182,7 +182,7 @@ export class QuorumStore implements LockStore {
     // Closes in the background. A member may still wake until its watch is closed.
     const close = async () => {
       isClosed = true;
-      for (const watch of watches) watch.then((opened) => disposerOf(opened)()).catch(() => {});
+      for (const watch of watches) watch.then((opened) => disposerOf(opened)?.()).catch(() => {});
     };
     const poll = new Poll<Promise<AsyncDisposable>, AsyncDisposable>(this.#majority, () => true);
     poll.ask(watches, (watch) => watch);
