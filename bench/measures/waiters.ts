@@ -1,10 +1,10 @@
 /** What the measures of waiting have in common, both in the worker and in the measure's process. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startCountingProxy } from '../../tests/support/proxy/counting.js';
+import { http, mongodb, mysql, postgres } from '../../tests/support/proxy/databases.js';
 import { memcached } from '../../tests/support/proxy/memcached.js';
 import { resp } from '../../tests/support/proxy/resp.js';
 import { type Addresses, type Contestant, type Session, ttl } from '../contestants/contestant.js';
-import { http, mongodb, mysql, postgres } from '../requests.js';
 import { Worker } from '../workers.js';
 
 /** How long the work under the lock takes, in milliseconds, as far as timers are that exact. */

@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { acquire, type LockStore } from 'dlock-js';
-import { http, mongodb, mysql, postgres } from '../../../bench/requests.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { open, type RunningStore } from '../../support/every-store.js';
 import { useFakeClock } from '../../support/fake-clock.js';
 import type { Framing } from '../../support/proxy/counting.js';
+import { http, mongodb, mysql, postgres } from '../../support/proxy/databases.js';
 import { memcached } from '../../support/proxy/memcached.js';
 import { startRecordingProxy } from '../../support/proxy/recording.js';
 import { resp } from '../../support/proxy/resp.js';
@@ -22,7 +22,7 @@ const protocols: Record<string, [Framing, RegExp?]> = {
   'postgres:': [postgres, /^[\0X]|^Q.{4}(SELECT pg_backend_pid|SELECT 1\0|(UN)?LISTEN)/s],
   'mysql:': [mysql, /^.{3}[^\0]|^.{5}($|SET autocommit|SELECT 1$)/s],
   'mongodb:': [mongodb, /^.{26,44}(ismaster|hello|ping|aggregate|getMore|killCursors)\0/s],
-  'dynamodb:': [http],
+  'dynamodb:': [http, /"S":"ping"/],
   'etcd:': [http, /^POST \/v3\/(ping|watch) /],
   'memcache:': [memcached, /^version/],
 };

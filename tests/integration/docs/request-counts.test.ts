@@ -2,6 +2,7 @@
  * The numbers of requests in docs/scale.md and in "Requests" of INTERNALS.md, as the public functions send them to real
  * servers. Rates are measured by `npm run stress scale` and `npm run stress crowds`.
  */
+
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import {
@@ -15,13 +16,20 @@ import {
 } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
 import { MysqlStore } from 'dlock-js/mysql';
+import { openStore } from 'dlock-js/open';
 import { PostgresStore } from 'dlock-js/postgres';
+import { RedisStore } from 'dlock-js/redis';
+import * as mariadb from 'mariadb';
 import { MemcacheClient } from 'memcache-client';
-import { createPool } from 'mysql2/promise';
+import { createConnection, createPool } from 'mysql2/promise';
 import { Pool } from 'pg';
+import { createClient } from 'redis';
 import { eventually } from '../../../src/testing/fixture.js';
 import { readPages } from '../../support/documents.js';
 import { open, type RunningStore, type StoreKind, stores } from '../../support/every-store.js';
+import { http } from '../../support/proxy/databases.js';
+import { startRecordingProxy } from '../../support/proxy/recording.js';
+import { findSdkFromSources } from '../open/backends.js';
 import {
   type Connect,
   type Counted,
@@ -42,6 +50,39 @@ describeStore(stores.redis, () => {
   testCosts(costsOf('Redis'));
   testCallers('woken');
   testAttempts(attemptsOf('Redis'));
+
+  const withoutPings: Connect = async (url) => {
+    const client = await createClient({
+      url,
+      disableClientInfo: true,
+      maintNotifications: 'disabled',
+    })
+      .on('error', () => {})
+      .connect();
+    return closedBy(new RedisStore(client, options), async () => client.destroy());
+  };
+  // The pauses are random. Their means are 2.6 seconds and 2.6 minutes.
+  for (const [ahead, least, most] of [
+    [0, 2_250, 3_000],
+    [1, 2_250, 3_000],
+    [100, 135_000, 180_000],
+  ] as const) {
+    test(`behind ${ahead} others, a process asks again after ${least} to ${most} ms`, async () => {
+      await using others = await openCounted(running, withoutPings);
+      await using waiter = await openCounted(running, withoutPings);
+      const [name, hour] = [`behind ${ahead}`, 3_600_000];
+      await Promise.all(
+        times(1 + ahead, (index) => others.store.acquire(name, `other${index}`, hour, hour)),
+      );
+      const { giveUp } = await startWaiting(waiter, name, 'woken');
+      await jump(least - 1);
+      await tryAcquire(waiter.store, `beside ${ahead}`, { renew: false });
+      await waiter.assertSent(1, 'one other lock');
+      await jump(most - least + 1);
+      await waiter.assertSent(1, 'ask again');
+      await giveUp();
+    });
+  }
 });
 
 describeStore(stores.postgres, () => {
@@ -56,6 +97,31 @@ describeStore(stores.postgres, () => {
     };
   });
   testSharedLock({ take: 1, renew: 1, release: 1 });
+
+  test('after an outage, background releases get every fifth turn', async () => {
+    await using counted = await openCounted(running, async (connectionString) => {
+      const pool = new Pool({ connectionString, max: 2 }).on('error', () => {});
+      return closedBy(new PostgresStore(pool, options), () => pool.end());
+    });
+    const attempt = (name: string) => tryAcquire(counted.store, name, { ttl: '1h', renew: false });
+    const proxy = counted.proxies[0] ?? assert.fail();
+    proxy.refuse();
+    await whileTimePasses(
+      Promise.all(times(3, (index) => assert.rejects(attempt(`outage ${index}`)))),
+    );
+    proxy.accept();
+    let attempts: Promise<unknown>;
+    {
+      using _held = proxy.holdReplies();
+      attempts = Promise.all(times(20, (index) => attempt(`new ${index}`)));
+      await eventually('a request arrives', () => proxy.requests.length > 0);
+      await clock.advance(10_000);
+    }
+    await attempts;
+    const turns = proxy.requests.map((request) => (request.includes('dlock:new') ? 'a' : 'R'));
+    // A release that finds no lease also leaves the queue, with a second request.
+    assert.match(turns.join(''), /^a*(RRaaaa){3}/);
+  });
 
   test('leaving the queue takes two requests', async () => {
     await using holder = await openCounted(running);
@@ -88,6 +154,44 @@ describeStore(stores.mysql, () => {
       overFunction: new MysqlStore((text, values) => pool.query(text, values), options),
       end: () => pool.end(),
     };
+  });
+
+  describe('with a mariadb pool of 12, of which 5 are open', () => {
+    testAttempts(4, async (url) => {
+      const pool = mariadb.createPool(
+        `${url.replace('mysql:', 'mariadb:')}?connectionLimit=12&minimumIdle=5&allowPublicKeyRetrieval=true`,
+      );
+      await eventually('they are open', () => pool.totalConnections() === 5);
+      return closedBy(new MysqlStore(pool, options), () => pool.end());
+    });
+  });
+
+  test('after a locked row, a check precedes the requests for other rows for a while', async () => {
+    await using counted = await openCounted(running, async (uri) => {
+      const pool = createPool({ uri });
+      pool.pool.on('connection', (connection) =>
+        connection.query('SET innodb_lock_wait_timeout = 1'),
+      );
+      return closedBy(new MysqlStore(pool, options), () => pool.end());
+    });
+    const { requests } = counted.proxies[0] ?? assert.fail();
+    const stranger = await createConnection(running.url);
+    await stranger.query('BEGIN');
+    await stranger.query(
+      "SELECT 1 FROM dlock_locks WHERE id = UNHEX(SHA2('first', 256)) FOR UPDATE",
+    );
+    const blocked = acquire(counted.store, 'first');
+    await whileTimePasses(
+      eventually('it checks', () => requests.some((each) => each.includes('NOWAIT'))),
+    );
+    await stranger.end();
+    await (await whileTimePasses(blocked)).release();
+    await counted.takeRequests();
+    const lease = await acquire(counted.store, 'other row');
+    await counted.assertSent(2, 'check and take');
+    await jump(2_000);
+    await lease.release();
+    await counted.assertSent(1, 'release');
   });
 
   test('passing a lock on takes 6 to 10 requests', async () => {
@@ -134,6 +238,41 @@ describeStore(stores.dynamodb, () => {
   testCallers('polling');
   testAttempts(attemptsOf('DynamoDB'));
   testPendingAttempts();
+
+  describe('from openStore', () => {
+    before(findSdkFromSources);
+    const connect: Connect = (url) => openStore(url, options);
+    testCosts(costsOf('DynamoDB'), { connect });
+
+    test('a ping is one read', async () => {
+      const port = Number(running.servers[0]?.port);
+      await using proxy = await startRecordingProxy(port, http);
+      await using store = await connect(running.url.replace(`:${port}`, `:${proxy.port}`));
+      await using _lease = await acquire(store, 'after a login');
+      const pings = proxy.requests.filter((request) => request.includes('"ping"'));
+      assert.deepEqual(
+        pings.map((request) => /\.(\w+Item)\r/.exec(request)?.[1]),
+        ['GetItem'],
+      );
+    });
+
+    test('50 releases reach the server before it answers one', async () => {
+      await using counted = await openCounted(running, connect);
+      const { requests, holdReplies } = counted.proxies[0] ?? assert.fail();
+      const leases = await whileTimePasses(
+        Promise.all(times(70, (index) => acquire(counted.store, `socket ${index}`))),
+      );
+      await counted.takeRequests();
+      let releases: Promise<unknown>;
+      {
+        using _held = holdReplies();
+        releases = Promise.all(leases.map((lease) => lease.release()));
+        await whileTimePasses(eventually('they arrive', () => requests.length >= 50));
+        assert.equal(requests.length, 50);
+      }
+      await releases;
+    });
+  });
 });
 
 describeStore(stores.etcd, () => {
@@ -303,6 +442,21 @@ function testSqlClients(
       return closedBy(pool[way], pool.end);
     };
   testLimit(attemptsOf('from `openStore`'));
+  test('under load, that limit grows to one less than maxConnections', async () => {
+    await using counted = await openCounted(running, (url) =>
+      openStore(url, { ...options, maxConnections: 6 }),
+    );
+    const { store } = counted;
+    const limits: number[] = [];
+    const work = async (index: number) => {
+      while (limits.filter((limit) => limit >= 5).length < 300) {
+        await (await acquire(store, `load ${index}`)).release();
+        limits.push(Number(store.maxAttemptsInFlight));
+      }
+    };
+    await whileTimePasses(Promise.all(times(20, work)));
+    assert.equal(Math.max(...limits), 5);
+  });
   describe('with a pool of 12', () => testAttempts(11, connect('overPool')));
   describe('with a query function', () => {
     testAttempts(attemptsOf('with a query function'), connect('overFunction'));
@@ -341,10 +495,15 @@ async function startWaiting(waiter: Counted, name: string, manner: Manner, more?
   return { granted, signal, giveUp, join: await sentBy(waiter) };
 }
 
+/** Lets time pass in one step, and fires the timers that are then due. */
+function jump(ms: number): Promise<void> {
+  clock.block(ms);
+  return clock.advance(0);
+}
+
 /** Lets a third of the ttl pass, and waits for the automatic renewal. */
 async function untilRenewed(): Promise<void> {
-  clock.block(options.ttl / 3);
-  await Promise.all([untilEvents('renewed', 1), clock.advance(0)]);
+  await Promise.all([untilEvents('renewed', 1), jump(options.ttl / 3)]);
 }
 
 async function untilEvents(event: 'renewed' | 'refused', count: number): Promise<void> {

@@ -23,7 +23,7 @@ const [distance, work] = [10, 50];
 const rounds = 5;
 
 /** A store with a client of its own, which calls `count` with the kind of each request. */
-type Open = (count: (kind: string) => void) => LockStore;
+type Open = (count: (kind: string, command?: string) => void) => LockStore;
 
 const mongodb = await startMongodb();
 const dynamodb = await startDynamodb();
@@ -43,8 +43,8 @@ const onMongodb: Open = (count) => {
 
 const onDynamodb: Open = (count) => {
   const client = new DynamoDB(localConfig(toDynamodb.port));
-  client.middlewareStack.add((next) => (request) => {
-    count('locks');
+  client.middlewareStack.add((next, { commandName }) => (request) => {
+    count('locks', commandName);
     return next(request);
   });
   return new DynamoStore(client);
@@ -88,6 +88,15 @@ async function wait(title: string, open: () => LockStore, proxy: { readonly comm
   await Promise.all(waits);
 }
 
+async function countWritesOfWaiter(): Promise<void> {
+  let writes = 0;
+  const holder = onDynamodb(() => {});
+  const waiter = onDynamodb((_kind, command) => (writes += Number(command !== 'GetItemCommand')));
+  await acquire(holder, 'held', { ttl: '10m', renew: false });
+  await locked(waiter, 'held', () => {}, { wait: '1m' });
+  console.log(`DynamoDB (dynalite), one waiting process: ${writes} writes in a minute`);
+}
+
 async function countedRedis() {
   const proxy = await startCountingProxy((await startRedis()).port, resp);
   return { proxy, client: await clients['node-redis 6'](`redis://127.0.0.1:${proxy.port}`) };
@@ -98,17 +107,13 @@ for (const processes of [2, 10, 50]) {
   await rush('DynamoDB (dynalite)', onDynamodb, processes);
 }
 
+await countWritesOfWaiter();
+
 const toMemcached = await startCountingProxy((await startMemcached()).port, memcached);
 const cache = await clients['memcache-client'](`memcache://127.0.0.1:${toMemcached.port}`);
 await wait('Memcached', () => cache.createStore(), toMemcached);
 
 const members = await Promise.all([countedRedis(), countedRedis(), countedRedis()]);
-// On a busy machine, one process with 3,000 stores can exceed the default timeout.
-const patient = { timeout: 60_000 };
-const openQuorum = () =>
-  new QuorumStore(
-    members.map(({ client }) => client.createStore(patient)),
-    patient,
-  );
+const openQuorum = () => new QuorumStore(members.map(({ client }) => client.createStore()));
 await wait('A member of a quorum', openQuorum, members[0].proxy);
 process.exit();

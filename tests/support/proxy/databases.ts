@@ -1,5 +1,5 @@
 /** How clients of the databases frame their requests: as much of each protocol as it takes to count them. */
-import type { Framing } from '../tests/support/proxy/counting.js';
+import type { Framing } from './counting.js';
 
 /** A query, a series of messages with its `Sync`, or a message of the greeting. PostgreSQL, 55.2 and 55.7. */
 export const postgres: Framing = {
