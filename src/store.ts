@@ -2,13 +2,14 @@
  * The whole contract between the core and a store. Any class that implements {@link LockStore} is a store; it
  * imports nothing from Dlock but these types.
  */
+import type { ConnectionHints } from './base/connection-hints.js';
 
 /**
  * Where locks live: a thin layer over the atomic operations of a system that all servers share.
  *
  * A method answers, or throws what the client throws. It never guesses: a reply that is not exactly one of those
- * expected is an error, neither a grant nor a refusal. The core sets a time limit for every call, repeats it where that
- * is safe, and wraps errors in a `StoreError`.
+ * expected is an error, neither a grant nor a refusal. The core sets a time limit for each call that acquires, extends
+ * or releases a lock, repeats it where that is safe, and wraps its errors in a `StoreError`.
  */
 export interface LockStore {
   /** Time to live of a lease that specifies none, in milliseconds. Default: 30 000. */
@@ -152,6 +153,21 @@ export interface LockStore {
    * Resolves once the store's own background work has ended, such as deleting what is no longer used. Optional.
    */
   settled?: (() => Promise<void>) | undefined;
+
+  /**
+   * Lets Dlock's own stores open and keep connections at the right times. It is a plain property, so that it also works
+   * through a Proxy, and from another version of this package.
+   *
+   * @internal
+   */
+  readonly dlockCounter?: ConnectionHints | undefined;
+
+  /**
+   * True if the store could follow fake timers. `schedule` then warns if a test has forgotten `followFakeTimers`.
+   *
+   * @internal
+   */
+  readonly dlockInMemory?: boolean | undefined;
 }
 
 /** Who holds a lease, for people who look at the store. */

@@ -1,6 +1,6 @@
 /** The locks that this process holds or waits for. */
 import type { Moment } from '../base/clock.js';
-import { counterOf, type LockCounter } from '../base/lock-counter.js';
+import { type ConnectionHints, hintsOf } from '../base/connection-hints.js';
 import type { LockStore } from '../store.js';
 
 /** A lease of this process, as far as the queue for its lock needs it. */
@@ -43,7 +43,7 @@ const all = new WeakMap<LockStore, Locks>();
 export class LocalLock {
   readonly #locks: Locks;
   readonly #name: string;
-  readonly #counter: LockCounter | undefined;
+  readonly #hints: ConnectionHints | undefined;
   /** At most one, unless the lock is shared. */
   readonly leases: LocalLease[] = [];
   queue: Successors | undefined;
@@ -55,15 +55,15 @@ export class LocalLock {
   static at(store: LockStore, name: string): LocalLock {
     const locks = all.get(store) ?? Object.create(null);
     all.set(store, locks);
-    locks[name] ??= new LocalLock(locks, name, counterOf(store));
+    locks[name] ??= new LocalLock(locks, name, hintsOf(store));
     return locks[name];
   }
 
-  private constructor(locks: Locks, name: string, counter: LockCounter | undefined) {
+  private constructor(locks: Locks, name: string, hints: ConnectionHints | undefined) {
     this.#locks = locks;
     this.#name = name;
-    this.#counter = counter;
-    counter?.countLocks(1);
+    this.#hints = hints;
+    hints?.countLocks(1);
   }
 
   /** Does nothing if the lease had ended before. */
@@ -83,6 +83,6 @@ export class LocalLock {
   #forgetIfUnused(cause?: 'lost'): void {
     if (this.queue || this.leases.length > 0 || this.#locks[this.#name] !== this) return;
     delete this.#locks[this.#name];
-    this.#counter?.countLocks(-1, cause);
+    this.#hints?.countLocks(-1, cause);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * All requests of the core to a store. Here, and only here, they get their time limit, their answers are checked, and
+ * The requests that acquire, extend and release a lock. Here they get their time limit, their answers are checked, and
  * their errors are wrapped.
  */
 import { onAbort } from '../base/abort.js';

@@ -2,7 +2,7 @@
 import type { Collection } from 'mongodb';
 import type { Connection as MysqlClient } from 'mysql2/promise';
 import type { Client as PgClient } from 'pg';
-import { combined, counterOf, type LockCounter } from '../base/lock-counter.js';
+import { type ConnectionHints, combined, hintsOf } from '../base/connection-hints.js';
 import type { LockStore, Query, WithDurations } from '../index.js';
 import type { EtcdStoreOptions } from '../stores/etcd/index.js';
 import type { MemcacheClient } from '../stores/memcache/index.js';
@@ -53,7 +53,7 @@ export interface Driver {
   /** The paths of the files that a client reads once, when it is created. */
   readonly certificateFiles?: readonly (string | undefined)[];
   /** Only for a store that closes its connections when it is idle. */
-  readonly counter?: LockCounter;
+  readonly hints?: ConnectionHints;
   /** Creates a new client, with the certificate files as they are now. */
   connect(context: ClientContext): Promise<Connection>;
   transactionOf?(session: object): Query;
@@ -81,7 +81,7 @@ export interface Connection {
   /** How to find out whether the client still works. Without it, the client is never replaced. */
   readonly probe?: Probe;
   /** The pool of a client that is never replaced, if it has one. */
-  readonly pool?: LockCounter & {
+  readonly pool?: ConnectionHints & {
     readonly isConnected: boolean;
     readonly isOffline: boolean;
     readonly obstacle: string | undefined;
@@ -145,7 +145,7 @@ export type ServerAccess =
 export function permanent(connection: Connection, close = () => connection.pool?.close()): Driver {
   return {
     template: connection.store,
-    counter: combined([connection.pool, counterOf(connection.store)]),
+    hints: combined([connection.pool, hintsOf(connection.store)]),
     async connect({ atClose }) {
       atClose(close);
       return connection;

@@ -116,7 +116,7 @@ export class Connector {
     return connection;
   }
 
-  /** See `LockCounter`. The job's own request reports a failure. */
+  /** See `ConnectionHints`. The job's own request reports a failure. */
   expectLock(lock: string): void {
     if (this.#isClosing) return;
     const health = this.#current?.health;

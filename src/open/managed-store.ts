@@ -1,6 +1,7 @@
 /** The store that `openStore` returns. It passes requests on to its current client, and explains their errors. */
+
+import type { ConnectionHints } from '../base/connection-hints.js';
 import { asyncDispose } from '../base/dispose.js';
-import type { LockCounter } from '../base/lock-counter.js';
 import { within } from '../base/time-limit.js';
 import { type LockStore, type News, type Query, settled } from '../index.js';
 import { withRemedy } from './advice.js';
@@ -29,7 +30,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
   readonly release: LockStore['release'];
   readonly record: LockStore['record'];
   readonly watch: LockStore['watch'];
-  readonly dlockCounter: LockCounter;
+  readonly dlockCounter: ConnectionHints;
   readonly #driver: Driver;
   readonly #secrets: readonly string[] | undefined;
   readonly #connector: Connector;
@@ -50,7 +51,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     this.limits = template.limits;
     this.sharesRefusals = template.sharesRefusals;
     this.ownerLabel = template.ownerLabel;
-    this.dlockCounter = driver.counter ?? {
+    this.dlockCounter = driver.hints ?? {
       countLocks() {},
       expectLock: (name) => this.#connector.expectLock(name),
       isResting: () => this.#connector.isResting,

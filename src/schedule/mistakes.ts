@@ -97,7 +97,7 @@ export function ttlWarning(timetable: Timetable, ttl: number, time: number): str
 
 /** With a real server, a test may fake timers for its own purposes, and Dlock must not follow them. */
 export function timersWarning(store: object): string | undefined {
-  if (!ignoresFakeTimers() || Reflect.get(store, 'dlockInMemory') !== true) return undefined;
+  if (!ignoresFakeTimers() || store.dlockInMemory !== true) return undefined;
   return 'The timers are faked, but Dlock uses the real ones, so advancing them runs no job. Call followFakeTimers() from dlock-js before schedule';
 }
 

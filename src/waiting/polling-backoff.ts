@@ -29,7 +29,7 @@ export class PollingBackoff {
   #left = 0;
 
   /** Whether other processes seem to want the lock. */
-  get isDue(): boolean {
+  get isContended(): boolean {
     return this.#left > 0;
   }
 

@@ -2,7 +2,7 @@
 import { onAbort } from '../base/abort.js';
 import { Alarm } from '../base/alarm.js';
 import { clock, now } from '../base/clock.js';
-import { counterOf } from '../base/lock-counter.js';
+import { hintsOf } from '../base/connection-hints.js';
 import { withdrawn } from '../lease/admission.js';
 import { type AttemptOptions, attempt, type Refusal } from '../lease/attempt.js';
 import { HeldLease } from '../lease/lease.js';
@@ -60,7 +60,7 @@ export class Waiter {
     this.#events = events;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, lastAnswer);
     const { store } = lock;
-    if (counterOf(store)?.isResting?.()) loginEnds.set(store, clock.monotonic() + loginTime);
+    if (hintsOf(store)?.isResting?.()) loginEnds.set(store, clock.monotonic() + loginTime);
     this.#loginEnd = loginEnds.get(store) ?? -Infinity;
     this.outcome = new Promise((resolve, reject) => {
       this.#resolve = resolve;

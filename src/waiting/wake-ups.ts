@@ -73,7 +73,7 @@ export class WakeUps {
 
   /** Whether other processes seem to want the lock, too. */
   get isContended(): boolean {
-    return this.#backoff.isDue;
+    return this.#backoff.isContended;
   }
 
   /**

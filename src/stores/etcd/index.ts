@@ -4,8 +4,8 @@
  * @module dlock-js/etcd
  */
 import { randomBytes } from 'node:crypto';
+import { type ConnectionHints, combined } from '../../base/connection-hints.js';
 import type { WithDurations } from '../../base/duration.js';
-import { combined, type LockCounter } from '../../base/lock-counter.js';
 import type { Attempt, LeaseOwner, LockStore, News } from '../../store.js';
 import { BusyError } from '../shared/busy.js';
 import { ownerRecord } from '../shared/owner.js';
@@ -45,7 +45,7 @@ export class EtcdStore implements LockStore {
   readonly maxAttemptsInFlight: number = 64;
   readonly sharesRefusals: boolean = true;
   /** @internal */
-  readonly dlockCounter: LockCounter;
+  readonly dlockCounter: ConnectionHints;
   readonly #prefix: string;
   readonly #mailbox = randomBytes(8).toString('hex');
   readonly #gateway: Gateway;

@@ -7,14 +7,14 @@
  * own timer keeps the process alive.
  */
 import type { Socket } from 'node:net';
-import type { LockCounter } from '../../base/lock-counter.js';
+import type { ConnectionHints } from '../../base/connection-hints.js';
 
 /** A wrapped client may hide these members. */
 type Connection = Partial<Pick<Socket, 'bytesWritten' | 'destroyed' | 'ref' | 'unref'>>;
 
 const byClient = new WeakMap<object, ReopenedConnections>();
 
-export class ReopenedConnections implements LockCounter {
+export class ReopenedConnections implements ConnectionHints {
   #connections: Connection[] = [];
   /** Undefined as long as the core has not counted. It never does for a store inside a wrapper. */
   #locks: number | undefined;

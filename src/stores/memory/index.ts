@@ -40,7 +40,7 @@ export class MemoryStore implements LockStore {
     this.timeout = timeout;
   }
 
-  /** @internal Tells `schedule` that this store could follow fake timers. */
+  /** @internal */
   get dlockInMemory(): boolean {
     return true;
   }

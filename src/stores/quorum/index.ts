@@ -5,9 +5,9 @@
  */
 
 import { clock, idlePause } from '../../base/clock.js';
+import { type ConnectionHints, combined, hintsOf } from '../../base/connection-hints.js';
 import { disposable, disposerOf } from '../../base/dispose.js';
 import type { WithDurations } from '../../base/duration.js';
-import { combined, counterOf, type LockCounter } from '../../base/lock-counter.js';
 import { doneToken } from '../../base/names.js';
 import { shown } from '../../base/shown.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
@@ -61,7 +61,7 @@ export class QuorumStore implements LockStore {
   /** Present if all members have it. Any two majorities share a member, which keeps out readers or writers. */
   readonly acquireShared?: NonNullable<LockStore['acquireShared']>;
   /** @internal */
-  readonly dlockCounter: LockCounter;
+  readonly dlockCounter: ConnectionHints;
   readonly #stores: readonly LockStore[];
   readonly #members: Member[];
   readonly #majority: number;
@@ -83,7 +83,7 @@ export class QuorumStore implements LockStore {
     if (stores.every(({ acquireShared }) => acquireShared)) {
       this.acquireShared = (name, token, ttl) => this.#acquire(name, token, ttl, true);
     }
-    this.dlockCounter = combined(stores.map(counterOf));
+    this.dlockCounter = combined(stores.map(hintsOf));
     this.#stores = [...stores];
     this.#members = stores.map((store) => new Member(store));
     this.#majority = Math.floor(stores.length / 2) + 1;

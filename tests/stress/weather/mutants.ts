@@ -114,7 +114,7 @@ export const weatherMutants: readonly WeatherMutant[] = [
   {
     name: 'a store never learns that its locks have ended',
     file: 'lease/local-locks.ts',
-    text: 'this.#counter?.countLocks(-1, cause);',
+    text: 'this.#hints?.countLocks(-1, cause);',
     replacement: '',
     store: 'postgres',
     weather: 'down',

@@ -116,14 +116,14 @@ export class Pool<Connection extends PooledConnection> {
     this.#waiters.rejectAll(error);
   }
 
-  /** See `LockCounter`. */
+  /** See `ConnectionHints`. */
   countLocks(change: 1 | -1, cause?: 'lost'): void {
     this.#shrink();
     this.#locks += change;
     if (cause !== 'lost') this.#countedAt = now();
   }
 
-  /** See `LockCounter`. The job's own request reports a failure. */
+  /** See `ConnectionHints`. The job's own request reports a failure. */
   expectLock(): void {
     this.#shrink();
     this.#countedAt = now();
@@ -132,7 +132,7 @@ export class Pool<Connection extends PooledConnection> {
     void outsideCallers(() => this.#open()).then(() => this.#idle[0]?.doubt());
   }
 
-  /** See `LockCounter`. A login that hangs is an outage, in which callers keep to their `wait`. */
+  /** See `ConnectionHints`. A login that hangs is an outage, in which callers keep to their `wait`. */
   isResting(): boolean {
     const hangs = ({ createdAt }: Member<Connection>) =>
       createdAt >= this.#shrunkAt && clock.monotonic() - createdAt > slowestLogin;

@@ -1,0 +1,34 @@
+/**
+ * Tells a store when this process needs a connection. While it holds or waits for a lock, a store with a pool of its own
+ * keeps a connection open, and a reopened connection to Memcached keeps the process alive.
+ */
+
+export interface ConnectionHints {
+  /** @param cause `lost` if no release follows. */
+  countLocks(change: 1 | -1, cause?: 'lost'): void;
+  /** A job will ask for this lock in a few seconds. An idle store logs in now, since a late grant would delay the job. */
+  expectLock?(name: string): void;
+  /** Whether the store has been idle for so long that its next request needs a login. */
+  isResting?(): boolean;
+}
+
+export function hintsOf(store: {
+  readonly dlockCounter?: ConnectionHints | undefined;
+}): ConnectionHints | undefined {
+  const { dlockCounter } = store;
+  // A mock may have every property.
+  return dlockCounter?.countLocks ? dlockCounter : undefined;
+}
+
+/** Passes each call on to all of these. */
+export function combined(all: readonly (ConnectionHints | undefined)[]): ConnectionHints {
+  return {
+    countLocks(change, cause) {
+      for (const hints of all) hints?.countLocks(change, cause);
+    },
+    expectLock(name) {
+      for (const hints of all) hints?.expectLock?.(name);
+    },
+    isResting: () => all.some((hints) => hints?.isResting?.()),
+  };
+}
