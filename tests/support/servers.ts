@@ -1,10 +1,18 @@
 /**
  * Starts Redis, Memcached, MariaDB and etcd for the tests. These are real servers, which stop with the process that
  * started them. A server comes from the environment, from Docker, from PATH, or from Debian's packages, in this order.
+ * `DLOCK_TEST_SERVERS=local` leaves Docker out, and `docker` allows nothing else.
  */
 import { prepareContainers } from './servers/containers.js';
 import { provide } from './servers/install.js';
-import { etcd, mariadb, memcached, redis, type ServerKind } from './servers/kinds.js';
+import {
+  etcd,
+  mariadb,
+  memcached,
+  mysqlWithoutTls,
+  redis,
+  type ServerKind,
+} from './servers/kinds.js';
 import { startProcess } from './servers/processes.js';
 
 /** A server that only one test uses. The promise of each method resolves once its effect is complete. */
@@ -34,17 +42,29 @@ export function sharedMemcached(): Promise<string> {
   return share(memcached, async () => (await startMemcached()).address);
 }
 
+export interface Needs {
+  /**
+   * The server must run as a process of this machine, whatever `DLOCK_TEST_SERVERS` says. In a container, it could not
+   * reach a peer at 127.0.0.1, read the test's files, open a second port, or see its clients' addresses.
+   */
+  readonly onHost?: boolean;
+}
+
 /** @param args further arguments of `redis-server`. */
-export async function startRedis(args: string[] = []): Promise<OwnServer & { url: string }> {
-  const server = await start(redis, args);
+export async function startRedis(
+  args: string[] = [],
+  needs?: Needs,
+): Promise<OwnServer & { url: string }> {
+  const server = await start(redis, args, needs);
   return { ...server, url: `redis://127.0.0.1:${server.port}` };
 }
 
 /** @param args further arguments of `memcached`, such as `-C` or `-M -m 2`. */
 export async function startMemcached(
   args: string[] = [],
+  needs?: Needs,
 ): Promise<OwnServer & { address: string }> {
-  const server = await start(memcached, args);
+  const server = await start(memcached, args, needs);
   return { ...server, address: `127.0.0.1:${server.port}` };
 }
 
@@ -54,9 +74,17 @@ export function sharedMysql(): Promise<string> {
 }
 
 /** @param args further arguments of the server, such as `--transaction-isolation=SERIALIZABLE`. */
-export async function startMysql(args: string[] = []): Promise<OwnServer & { url: string }> {
-  const server = await start(mariadb, args);
+export async function startMysql(
+  args: string[] = [],
+  needs?: Needs,
+): Promise<OwnServer & { url: string }> {
+  const server = await start(mariadb, args, needs);
   return { ...server, url: `mysql://root@127.0.0.1:${server.port}` };
+}
+
+/** The option depends on the program, so this server runs on the host. */
+export function startMysqlWithoutTls(): ReturnType<typeof startMysql> {
+  return startMysql(mysqlWithoutTls, { onHost: true });
 }
 
 /** The URL of a single etcd node that all tests of this process share. */
@@ -83,8 +111,14 @@ function share(kind: ServerKind, startPlain: () => Promise<string>): Promise<str
 type Start = (args: string[]) => Promise<OwnServer>;
 const ways = new Map<ServerKind, Promise<Start>>();
 
-async function start(kind: ServerKind, args: string[]): Promise<OwnServer> {
-  return (await provideServer(kind))(args);
+async function start(kind: ServerKind, args: string[], needs?: Needs): Promise<OwnServer> {
+  const way = await (needs?.onHost ? prepareProcesses(kind) : provideServer(kind));
+  return way(args);
+}
+
+async function prepareProcesses(kind: ServerKind): Promise<Start> {
+  await provide(kind);
+  return (args) => startProcess(kind, args);
 }
 
 /** Gets the image or the program of a server. If there is neither, it rejects and says how to install one. */
@@ -97,14 +131,13 @@ export function provideServer(kind: ServerKind): Promise<Start> {
 async function findWay(kind: ServerKind): Promise<Start> {
   const failures: string[] = [];
   try {
-    return await prepareContainers(kind);
+    if (process.env.DLOCK_TEST_SERVERS !== 'local') return await prepareContainers(kind);
   } catch (error) {
     failures.push((error as Error).message);
   }
   if (dockerOnly()) throw new Error(`DLOCK_TEST_SERVERS=docker, but ${failures[0]}`);
   try {
-    await provide(kind);
-    return (args) => startProcess(kind, args);
+    return await prepareProcesses(kind);
   } catch (error) {
     failures.push((error as Error).message);
   }

@@ -37,7 +37,7 @@ test('after an outage behind a load balancer that accepts connections, dlock get
 
 /** Starts a cluster of a single node. */
 async function startNode() {
-  const node = await startRedis(['--cluster-enabled', 'yes']);
+  const node = await startRedis(['--cluster-enabled', 'yes'], { onHost: true });
   await ask(node.port, 'CLUSTER ADDSLOTSRANGE 0 16383');
   const serves = async () => /cluster_state:ok/.test((await ask(node.port, 'CLUSTER INFO')) ?? '');
   await eventually('the cluster serves', serves, 60_000);

@@ -157,7 +157,9 @@ test('a Redis without free memory', async () => {
 describe('a read-only replica of Redis', () => {
   test('dlock explains the error, and waits until the replica becomes a primary', async () => {
     await using primary = await startRedis();
-    await using replica = await startRedis(['--replicaof', '127.0.0.1', `${primary.port}`]);
+    await using replica = await startRedis(['--replicaof', '127.0.0.1', `${primary.port}`], {
+      onHost: true,
+    });
     await eventually('the replica is connected', async () =>
       /master_link_status:up/.test(String(await ask(replica.port, 'INFO replication'))),
     );

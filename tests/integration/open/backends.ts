@@ -77,7 +77,7 @@ export const starts = {
 
   /** Two sentinels, of which the URL names one. */
   async 'Redis Sentinel'() {
-    const master = await startRoute((await startRedis()).port, admitSentinels);
+    const master = await startRoute((await startRedis([], { onHost: true })).port, admitSentinels);
     const watch = `sentinel monitor main 127.0.0.1 ${master.port} 2\nsentinel down-after-milliseconds main 600000`;
     const [{ port }] = await Promise.all([startSentinel(watch), startSentinel(watch)]);
     const knowsOther = async () => /sentinels=2/.test(`${await ask(port, 'INFO sentinel')}`);
@@ -99,7 +99,9 @@ export const starts = {
   async MySQL() {
     const { files: own } = await selfSigned();
     chmodSync(dirname(own.key), 0o755);
-    const server = await startMysql([`--ssl-cert=${own.certificate}`, `--ssl-key=${own.key}`]);
+    const server = await startMysql([`--ssl-cert=${own.certificate}`, `--ssl-key=${own.key}`], {
+      onHost: true,
+    });
     const route = await startRoute(server.port);
     const at = (host: string) => `mysql://root@${host}:${route.port}/mysql`;
     return {

@@ -18,7 +18,7 @@ const kinds: Record<
   { start(): Promise<Server>; demote(old: Server, next: Server): Promise<unknown> }
 > = {
   Redis: {
-    start: () => startRedis(),
+    start: () => startRedis([], { onHost: true }),
     demote: (old, next) => ask(old.port, `REPLICAOF 127.0.0.1 ${next.port}`, 30_000),
   },
   'Redis that needs replicas': {

@@ -10,15 +10,14 @@ import { createConnection } from 'mysql2/promise';
 import { eventually } from '../../../src/testing/fixture.js';
 import { dlock, fresh } from '../../support/command.js';
 import { passOn, startProxy } from '../../support/proxy/proxy.js';
-import { mysqlWithoutTls } from '../../support/servers/kinds.js';
 import { listenOnFreePort } from '../../support/servers/ports.js';
 import { startPostgres } from '../../support/servers/postgres.js';
-import { startMysql } from '../../support/servers.js';
+import { startMysqlWithoutTls } from '../../support/servers.js';
 import { findSdkFromSources, starts } from './backends.js';
 
 for (const [name, start, path] of [
   ['PostgreSQL', () => startPostgres(), ''],
-  ['MySQL', () => startMysql(mysqlWithoutTls), '/mysql'],
+  ['MySQL', startMysqlWithoutTls, '/mysql'],
 ] as const) {
   test(`${name} without TLS: each login is one connection, also if it is refused`, async () => {
     await using server = await start();
@@ -41,7 +40,7 @@ for (const [name, start, path] of [
 }
 
 test('MySQL counts no aborted connection of a store that is closed, or of the command', async () => {
-  await using server = await startMysql(mysqlWithoutTls);
+  await using server = await startMysqlWithoutTls();
   await using admin = await createConnection(server.url);
   const status = async (pattern: string) =>
     (await admin.query(`SHOW GLOBAL STATUS LIKE '${pattern}'`))[0];
@@ -60,7 +59,7 @@ test('MySQL counts no aborted connection of a store that is closed, or of the co
 });
 
 test('MySQL: allowPublicKeyRetrieval reaches the client, without a warning', async (t) => {
-  await using server = await startMysql(mysqlWithoutTls);
+  await using server = await startMysqlWithoutTls();
   const query = t.mock.method(Object(mysql2).Connection.prototype, 'query');
   const warn = t.mock.method(console, 'error');
   for (const isAllowed of [true, false]) {

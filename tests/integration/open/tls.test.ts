@@ -9,11 +9,10 @@ import { Client } from 'pg';
 import { eventually } from '../../../src/testing/fixture.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import { startTlsEtcd } from '../../support/servers/etcd.js';
-import { mysqlWithoutTls } from '../../support/servers/kinds.js';
 import { ask, onFreePort } from '../../support/servers/ports.js';
 import { startPostgres } from '../../support/servers/postgres.js';
 import { startTlsRedis } from '../../support/servers/tls.js';
-import { startMysql, startRedis } from '../../support/servers.js';
+import { startMysql, startMysqlWithoutTls, startRedis } from '../../support/servers.js';
 import { compile } from '../../support/workers.js';
 import { assertEach, attempt, ran } from './attempts.js';
 
@@ -70,7 +69,7 @@ test('a cluster of Redis', async () => {
     const settings = `--cluster-enabled yes --tls-port ${tlsPort} --tls-cluster yes --tls-auth-clients no
       --cluster-announce-hostname localhost --cluster-preferred-endpoint-type hostname`;
     const args = [...settings.split(/\s+/), ...files, '--dir', temporaryDirectory()];
-    return { ...(await startRedis(args)), tlsPort };
+    return { ...(await startRedis(args, { onHost: true })), tlsPort };
   });
   await ask(server.port, 'CLUSTER ADDSLOTSRANGE 0 16383');
   await eventually('it is up', async () =>
@@ -93,10 +92,10 @@ test('etcd', async () => {
 });
 
 test('MySQL', async () => {
-  await using secure = await startMysql([
-    `--ssl-cert=${named.certificate}`,
-    `--ssl-key=${named.key}`,
-  ]);
+  await using secure = await startMysql(
+    [`--ssl-cert=${named.certificate}`, `--ssl-key=${named.key}`],
+    { onHost: true },
+  );
   const [own, other] = [`ssl-ca=${named.certificate}`, `ssl-ca=${numbered.certificate}`];
   await assertEach(`${secure.url}/mysql`, [[own, ran]]);
   await assertEach(`${byName(secure.url)}/mysql`, [
@@ -110,7 +109,7 @@ test('MySQL', async () => {
     ['ssl={"rejectUnauthorized":true}', untrusted],
     ['ssl=Amazon%20RDS', untrusted],
   ]);
-  await using plain = await startMysql(mysqlWithoutTls);
+  await using plain = await startMysqlWithoutTls();
   const requests = [own, 'ssl=1', 'ssl-mode=REQUIRED', 'ssl=true&ssl-mode=PREFERRED'];
   await assertEach(`${plain.url}/mysql`, [
     ['ssl-mode=DISABLED', ran],

@@ -1,4 +1,5 @@
 /** Tests the servers for the tests: they start, can be stopped and frozen, and do not keep running afterwards. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -7,6 +8,7 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
+import { eventually } from '../../../src/testing/fixture.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import * as kinds from '../../support/servers/kinds.js';
 import { ask } from '../../support/servers/ports.js';
@@ -110,6 +112,25 @@ describe('a server', () => {
       await isGone(Number(port));
     });
   }
+});
+
+describe('a server on the host, even if others run in Docker', () => {
+  it('reaches a peer', async () => {
+    await using master = await startRedis(['--repl-diskless-sync-delay', '0']);
+    await using replica = await startRedis(['--replicaof', '127.0.0.1', `${master.port}`], {
+      onHost: true,
+    });
+    await eventually('the replica is connected', async () =>
+      /link_status:up/.test(await answer(replica.port, 'INFO replication')),
+    );
+  });
+
+  it("writes to the test's files", async () => {
+    const folder = temporaryDirectory();
+    await using server = await startRedis(['--dir', folder], { onHost: true });
+    assert.match(await answer(server.port, 'SAVE'), /OK/);
+    assert.ok(existsSync(join(folder, 'dump.rdb')));
+  });
 });
 
 describe('the server that all tests share', () => {

@@ -100,7 +100,7 @@ export const serverKinds = {
     weathers: weathersOf(ofRedis),
     async start() {
       const [server, master] = await Promise.all([
-        startRedis('--user app on >old ~* &* +@all'.split(' ')),
+        startRedis('--user app on >old ~* &* +@all'.split(' '), { onHost: true }),
         startSilentServer(),
       ]);
       const admin = await createClient({ url: server.url })

@@ -14,6 +14,8 @@ import { type Connect, clients, connected, type OpeningClient } from '../../../s
 import { startRedis } from '../../../support/servers.js';
 import { startEndpoint } from '../shared/vanishing.js';
 
+const startPeer = (...args: string[]) => startRedis(args, { onHost: true });
+
 const admins = new Map<number, Redis>();
 after(() => {
   for (const admin of admins.values()) admin.disconnect();
@@ -27,7 +29,7 @@ async function command(port: number, name: string, ...words: string[]): Promise<
 
 /** Starts a master and a replica behind one address, which leads to the master. `failOver` exchanges their roles. */
 async function startPair() {
-  const [old, next] = [await startRedis(['--repl-diskless-sync-delay', '0']), await startRedis()];
+  const [old, next] = [await startPeer('--repl-diskless-sync-delay', '0'), await startPeer()];
   const endpoint = await startEndpoint(old.port);
   const follow = (one: number, other: number) => command(one, 'REPLICAOF', '127.0.0.1', `${other}`);
   await follow(next.port, old.port);
@@ -159,7 +161,7 @@ describe('the old master becomes a replica', { concurrency: 4 }, () => {
   });
 
   test('a client that is set to use a replica does not reconnect for each request', async () => {
-    const [master, replica] = [await startRedis(), await startRedis()];
+    const [master, replica] = [await startPeer(), await startPeer()];
     after(() => Promise.all([master.stop(), replica.stop()]));
     await command(replica.port, 'REPLICAOF', '127.0.0.1', `${master.port}`);
     const client = new Redis(replica.url);
