@@ -37,22 +37,18 @@ jobs:
   test:
     name: Node ${{ matrix.node }}, ${{ matrix.redis }}
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ inputs.all-cases && 90 || 30 }}
+    timeout-minutes: ${{ inputs.all-cases && 90 || 45 }}
     strategy:
       fail-fast: false
       matrix:
         node: [20, 22, 24, 26]
         redis: ["redis:7"]
-        # Clusters, Sentinel and TLS still use Redis in this job.
+        # Clusters, replicas, Sentinel and TLS still use Redis in this job.
         include:
           - { node: 24, redis: "valkey/valkey:8" }
     env:
-      # The tests start their own servers, since they freeze and kill them; here, only in containers.
-      # PostgreSQL is the runner's own; clusters, Sentinel and TLS need redis-server and etcd on PATH.
-      DLOCK_TEST_SERVERS: docker
       DLOCK_TEST_REDIS_IMAGE: ${{ matrix.redis }}
       DLOCK_TEST_MEMCACHED_IMAGE: memcached:1.6
-      DLOCK_TEST_MYSQL_IMAGE: mysql:8
     steps:
       - uses: actions/checkout@v5
         with:
@@ -66,10 +62,18 @@ jobs:
       - uses: ./.github/actions/servers
       - run: docker pull --quiet "$DLOCK_TEST_REDIS_IMAGE"
       - run: docker pull --quiet "$DLOCK_TEST_MEMCACHED_IMAGE"
-      - run: docker pull --quiet "$DLOCK_TEST_MYSQL_IMAGE"
       - run: npm test
+        env:
+          DLOCK_TEST_SERVERS: docker
       - run: .ci/prepare
       - run: .ci/checks
+        if: matrix.redis == 'redis:7'
+        env:
+          DLOCK_TEST_SERVERS: local
+      - run: npm run test:integration stores/redis
+        if: matrix.redis != 'redis:7'
+        env:
+          DLOCK_TEST_SERVERS: docker
 
   mysql:
     name: ${{ matrix.image }}

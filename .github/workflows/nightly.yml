@@ -1,6 +1,6 @@
 # Runs that take too long for every push: all tests with DLOCK_ALL_CASES, which adds the nightly files of
-# tests/support/suites.ts; workers under kills, stops and cuts on real servers; many runs of the simulation; and the
-# mutants that it must catch.
+# tests/support/suites.ts; workers under kills, stops and cuts on real servers; many runs of the simulation; the
+# mutants that it must catch; and the stores with the latest clients.
 name: Nightly
 
 on:
@@ -13,6 +13,7 @@ permissions:
 
 env:
   DLOCK_TEST_REQUIRE_SERVERS: 1
+  DLOCK_TEST_SERVERS: local
 
 jobs:
   all-cases:
@@ -42,8 +43,13 @@ jobs:
             run: npm run stress -- simulation ${{ github.run_number }}
           - what: mutants
             run: npm run stress -- mutants
+          - what: latest clients
+            run: .ci/latest-clients
     steps:
       - uses: actions/checkout@v5
+        with:
+          # Some tests build released versions from the history.
+          fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
           node-version: 24
