@@ -14,7 +14,7 @@ export async function runCase(run: Case['run'], context: CaseContext): Promise<v
     const stop = async () => {
       if (!stops.delete(stop)) return;
       const dispose = disposerOf(watch);
-      if (!dispose) throw new TypeError('the watch has no method Symbol.asyncDispose');
+      if (!dispose) throw new TypeError('the watch is not an AsyncDisposable');
       await dispose();
     };
     stops.add(stop);

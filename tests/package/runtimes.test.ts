@@ -57,22 +57,26 @@ test("the README's first program runs with tsx", async () => {
   assert.equal(stdout, 'imported');
 });
 
-/** The output of the programs of these pages if no other process is running. */
-const outcomes: Record<string, string> = { 'README.md': 'imported', 'docs/once.md': 'imported' };
+/** The output of the programs of each page if no other process is running. */
+const outputs = {
+  'docs/installing.md': ['imported'],
+  'docs/once.md': ['imported'],
+  'docs/schedule.md': ['', 'nothing is left to migrate'],
+};
 
 for (const [name, find] of Object.entries(runtimes)) {
-  test(`the JavaScript programs of the README and the docs run unchanged on ${name}`, async () => {
+  test(`the JavaScript programs of the manual run unchanged on ${name}`, async () => {
     const runtime = await find();
     // A server on which no import has run yet.
     await using server = await startRedis();
+    const printed: Record<string, string[]> = {};
     for (const { title, language, code } of programs) {
       const file = language === 'cjs' ? 'index.cjs' : 'index.mjs';
       await consumer.write(file, relocated(code, { '127.0.0.1:6379': new URL(server.url).host }));
-      const printed = await consumer.run(file, { runtime });
       const [page = ''] = title.split(':');
-      assert.equal(printed, outcomes[page] ?? printed, title);
+      printed[page] = [...(printed[page] ?? []), await consumer.run(file, { runtime })];
     }
-    assert.ok(programs.length >= 3);
+    assert.deepEqual(printed, outputs);
   });
 }
 

@@ -1,4 +1,5 @@
 /** Builds the released versions from the git history. Their data and programs must keep working. */
+
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as today from 'dlock-js';
@@ -8,6 +9,7 @@ import type { RedisStore } from 'dlock-js/redis';
 import { build } from 'esbuild';
 import { execa } from 'execa';
 import { temporaryDirectory } from './servers/directories.js';
+import { skipUnlessRequired } from './servers/install.js';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
@@ -24,9 +26,10 @@ export const releases = {
   '1.0.0-rc.2': { commit: 'e746265', stores: indexFiles },
   '1.0.0': { commit: '0c1a324', stores: indexFiles },
   '1.1.0': { commit: 'd499e92', stores: indexFiles },
+  '1.2.0': { commit: '0c660cd', stores: indexFiles },
 };
 
-/** Undefined if the git history does not contain it. */
+/** Undefined if the git history does not contain it. In CI, that is an error. */
 export async function loadReleased(
   { commit, stores } = releases['1.0.0-rc.1'],
 ): Promise<(Version & { MemcacheStore: typeof MemcacheStore }) | undefined> {
@@ -71,7 +74,10 @@ async function sourcesOf(commit: string): Promise<string | undefined> {
     cwd: root,
     reject: false,
   });
-  if (found.failed) return undefined;
+  if (found.failed) {
+    skipUnlessRequired(whyNotReleased);
+    return undefined;
+  }
   const folder = temporaryDirectory();
   const unpack = `git archive ${commit} src package.json | tar -x -C "$1"`;
   await execa('sh', ['-c', unpack, 'sh', folder], { cwd: root });

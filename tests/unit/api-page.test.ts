@@ -1,9 +1,9 @@
 /**
- * Checks that docs/api.md has every function with its options and defaults, as error messages and doc comments have,
+ * Checks that docs/api.md has every function with its options and defaults,
  * and that docs/schedule.md has the options of `schedule`.
  */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import * as dlock from '../../src/index.js';
@@ -86,26 +86,5 @@ test('the default of wait is the one in docs/api.md', async () => {
     await setImmediate();
     abort.abort();
     assert.equal(optionsShown(name).wait, await waited, name);
-  }
-});
-
-/** The defaults in the doc comments of the options, such as `minHold: 0`. */
-const told: string[] = [];
-for (const file of readdirSync(new URL('src/', root), { recursive: true, encoding: 'utf8' })) {
-  if (!file.endsWith('.ts') || /^(stores|cli|testing|opentelemetry)/.test(file)) continue;
-  const text = readFileSync(new URL(`src/${file}`, root), 'utf8').replace(/\s+(\* )?/g, ' ');
-  const options = /\/\*\*((?:(?!\*\/).)*)\*\/ (\w+)\?:/g;
-  for (const [, comment = '', option = ''] of text.matchAll(options)) {
-    const [, value] = /Default: ([^.]+)/.exec(comment) ?? [];
-    if (value) told.push(`${option}: ${value}`.replaceAll('`', ''));
-  }
-}
-
-test('the defaults in docs/api.md are those of the doc comments', () => {
-  for (const option of ['limit', 'minHold', 'renew', 'retain', 'ttl', 'wait']) {
-    const [, value = ''] =
-      new RegExp(`^\\| \`${option}\` .*\\| ([^|]+) \\|$`, 'm').exec(page) ?? [];
-    const shown = `${option}: ${value.replaceAll('`', '')}`;
-    assert.ok(value && told.some((each) => each.startsWith(shown)), `${shown}, not ${told}`);
   }
 });

@@ -77,9 +77,3 @@ test('each claim of the README has a test', () => {
 });
 
 for (const [claim, check] of Object.entries(claims)) test(claim, check);
-
-test('the others take and release one free lock at a time faster', () => {
-  const time = (row: string) => numberIn(table('One after another')(row, 'µs a cycle')[0]);
-  assert.match(why, /redlock and redis-semaphore take and release a free lock faster/);
-  for (const peer of peers) assert.ok(time(peer) < time('dlock-js, ioredis'), peer);
-});

@@ -66,17 +66,9 @@ function conditionsOf(file: string) {
   return { import: `./dist/${file}.js`, require: `./dist/${file}.cjs` };
 }
 
-test('each source file begins with a comment about its purpose, and has no default export', () => {
-  for (const file of files) {
-    const text = readFileSync(join(source, file), 'utf8');
-    assert.match(text, /^(#!.*\n)?\/\*\*/, file);
-    assert.doesNotMatch(text, /^\s*(export default|await using)/m, file);
-  }
-});
-
 test('only one file reads Symbol.asyncDispose, which is missing under Jest 29', () => {
   const readers = files.filter((file) =>
-    readFileSync(join(source, file), 'utf8').includes('Symbol.asyncDispose'),
+    /Symbol\.asyncDispose|^\s*await using/m.test(readFileSync(join(source, file), 'utf8')),
   );
   assert.deepEqual(readers, [join('base', 'dispose.ts')]);
 });

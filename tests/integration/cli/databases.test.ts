@@ -82,9 +82,10 @@ test('a URL without a user means the user who runs dlock, whatever USER says', a
   const mysql = new URL(`${await sharedMysql()}/mysql`);
   for (const url of [postgres, mysql]) {
     Object.assign(url, { username: '', password: '' });
-    const { stderr } = await dlock(ran, { store: url.href, env: { USER: 'stale' } });
+    const outcome = await dlock(ran, { store: url.href, env: { USER: 'stale' } });
     // The server accepts that user, or names it in the error.
-    assert.match(String(stderr), new RegExp(`^$|["']${username}["']`));
+    if (outcome.exitCode === 69) assertLine(outcome, new RegExp(`["']${username}["']`));
+    else assert.deepEqual([outcome.exitCode, outcome.stdout, outcome.stderr], [0, 'ran', '']);
   }
   const named = await dlock(ran, { store: postgres.href, env: { PGUSER: 'of_psql' } });
   assertLine(named, /"of_psql"/);

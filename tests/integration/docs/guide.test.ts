@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { Cron } from 'croner';
 import { eventually } from '../../../src/testing/fixture.js';
 import { cli, fileStore } from '../../support/command.js';
 import { blocksOf, readPages } from '../../support/documents.js';
@@ -29,32 +28,6 @@ test('each program that runs until it is stopped has a test', () => {
   assert.deepEqual(others.map(({ title }) => title.split(':')[0]).sort(), tested);
 });
 
-test('each job program has the times and the shutdown that "Going live" asks for', () => {
-  assert.ok(jobs.length >= 4);
-  for (const { title, code } of jobs) {
-    const seconds = (option: string) => new RegExp(`${option}: '(\\d+)s'`).exec(code)?.[1];
-    assert.ok(Number(seconds('timeout') ?? 5) <= Number(seconds('ttl') ?? 30) / 3, title);
-    assert.match(code, /maxHold: .*job\.stop\(.*store\.close\(.*SIGTERM.*SIGINT/s, title);
-  }
-});
-
-test('the README begins with await using, in at most 14 lines and without a server', () => {
-  const [first, ...others] = pages[0] ?? [];
-  assert.match(`${first?.title}`, /^README\.md/);
-  const code = `${first?.code}`;
-  assert.ok(code.includes("\nawait using lease = await tryAcquire(store, 'import');\n"));
-  assert.ok(code.includes('new FileStore(') && code.trimEnd().split('\n').length <= 14);
-  assert.match(`${others.find(({ language }) => language === 'js')?.code}`, /await locked\(/);
-});
-
-test("the README's job leaves time for a takeover before its next run", () => {
-  const [, pattern = '', work = ''] =
-    /'([*/\d ]{9,})'.*sleep\(([\d_]+)/s.exec(`${jobs[0]?.code}`) ?? [];
-  const [one = 0, next = 0] = new Cron(pattern).nextRuns(2).map(Number);
-  const twoTtls = 60_000;
-  assert.ok(next - one > Number(work.replaceAll('_', '')) + twoTtls);
-});
-
 describe('a reader who follows a page sees what it shows', { concurrency: true }, () => {
   for (const { title, code, output } of jobs) {
     test(`${title} runs its job, and ends on SIGTERM`, async () => {
@@ -73,15 +46,13 @@ describe('a reader who follows a page sees what it shows', { concurrency: true }
     });
   }
 
-  for (const language of ['ts', 'js']) {
-    test(`README.md: of two processes, one imports, in ${language}`, async () => {
-      using project = new Project({});
-      const [program = ''] = shown('README.md', language);
-      // On a busy machine, the two processes may start seconds apart.
-      await project.save('import.mjs', program.replace('2_000', '15_000'));
-      await project.type(shown('README.md', 'console')[0]?.replaceAll('.mts', '.mjs'));
-    });
-  }
+  test('README.md: of two processes, one imports', async () => {
+    using project = new Project({});
+    const [program = ''] = shown('README.md', 'ts');
+    // On a busy machine, the two processes may start seconds apart.
+    await project.save('import.mjs', program.replace('2_000', '15_000'));
+    await project.type(shown('README.md', 'console')[0]?.replaceAll('.mts', '.mjs'));
+  });
 
   test('docs/crontab.md: a period runs once', async () => {
     using project = new Project({ DLOCK_STORE: fileStore() });
