@@ -2,9 +2,11 @@
  * Notices the usual mistakes in a schedule. A schedule that can run gets a warning and keeps its times, since other
  * servers may still use them. The warnings about a pattern name no job, so that a thousand tenants cause only one.
  */
+
 import { clock, idlePause, ignoresFakeTimers } from '../base/clock.js';
 import { shown } from '../base/shown.js';
 import { warnOnce } from '../base/warnings.js';
+import type { LockStore } from '../store.js';
 import type { Timetable } from './timetable.js';
 
 export function warnOfMistake(message: string | undefined): void {
@@ -96,7 +98,7 @@ export function ttlWarning(timetable: Timetable, ttl: number, time: number): str
 }
 
 /** With a real server, a test may fake timers for its own purposes, and Dlock must not follow them. */
-export function timersWarning(store: object): string | undefined {
+export function timersWarning(store: LockStore): string | undefined {
   if (!ignoresFakeTimers() || store.dlockInMemory !== true) return undefined;
   return 'The timers are faked, but Dlock uses the real ones, so advancing them runs no job. Call followFakeTimers() from dlock-js before schedule';
 }
