@@ -84,7 +84,10 @@ test('every code block is of a kind that is tested, or not a program', () => {
   for (const { title, language, mark } of blocks) {
     const isKnown = ['ts', 'js', 'cjs'].includes(language) || (others.includes(language) && !mark);
     assert.ok(isKnown, `${title}: \`\`\`${language} ${mark}`);
-    assert.ok(['', 'continued', 'service', 'variant'].includes(mark), `${title}: ${mark}`);
+    assert.ok(
+      ['', 'continued', 'service', 'variant', 'vitest'].includes(mark),
+      `${title}: ${mark}`,
+    );
   }
 });
 
