@@ -1,4 +1,4 @@
-/** Decides what a server does about a run that is not done. `docs/schedule.md` shows the same table. */
+/** Decides what a server does about a run that is not done. `INTERNALS.md` shows the same table. */
 import type { Attempts } from './format.js';
 
 /**

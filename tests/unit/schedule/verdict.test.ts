@@ -48,7 +48,7 @@ const verdicts: Record<string, (facts: Facts) => Verdict> = {
 };
 
 function tableOfManual(): { run: string; server: string }[] {
-  const page = readFileSync(new URL('../../../docs/schedule.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../INTERNALS.md', import.meta.url), 'utf8');
   const [, body = ''] = /\| the run \| the server \|\n.*\n((?:\|.*\n)+)/.exec(page) ?? [];
   return [...body.matchAll(/\| (.*) \| (.*) \|/g)].map(([, run = '', server = '']) => ({
     run,
