@@ -70,6 +70,8 @@ export async function supervise(
     const { status } = first;
     reporter.tell('detail', `the command ended with ${status}`);
     if (typeof status === 'number') return status;
+    // The command may have got the signal before dlock.
+    await pause(groupDelay);
     // A shell dies of a signal, and does not pass it on. Its child would go on working without the lock.
     const route = await routeOf(status);
     // If dlock alone was told to end, it stops every process.
@@ -117,11 +119,7 @@ function forwardSignals(
     return 'forwarded';
   };
   signals.on('signal', (signal) => routes.set(signal, forward(signal)));
-  return async (signal) => {
-    // The command may have got the signal first.
-    if (!routes.has(signal)) await pause(groupDelay);
-    return routes.get(signal);
-  };
+  return async (signal) => routes.get(signal);
 }
 
 /** Resolves when dlock is told to end for the second time, or is told so without the rest of its group. */

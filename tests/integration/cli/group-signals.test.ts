@@ -1,4 +1,5 @@
 /** A signal to dlock's whole process group ends a script, but not yet the script's worker. */
+
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { execa } from 'execa';
@@ -13,6 +14,7 @@ import {
   lines,
   needsLinux,
 } from '../../support/command.js';
+import { hasStopped } from '../../support/servers/processes.js';
 
 /** Runs `script`, in which `$WORKER` is a program for sh. The worker logs its signals, and goes on until `finish`. */
 async function start(script: string, ...options: string[]) {
@@ -40,10 +42,7 @@ async function start(script: string, ...options: string[]) {
   ended.stderr.on('data', (data) => (stderr += data));
   await eventually('the worker runs', async () => (await lines(log)).length > 0, 60_000);
   const worker = Number((await lines(log))[0]);
-  await eventually('the worker is too old to count as started by a trap', async () => {
-    const { stdout: ticks } = await execa('cut', ['-d', ' ', '-f', '22', '/proc/self/stat']);
-    return Number(ticks) > Number(startOf(worker)) + 10;
-  });
+  await untilOld(worker);
   return {
     store,
     worker,
@@ -56,6 +55,13 @@ async function start(script: string, ...options: string[]) {
     received: async () => (await lines(log)).slice(1),
     next: async () => (await dlock(['job', '--', 'true'], { store })).exitCode,
   };
+}
+
+async function untilOld(pid: number): Promise<void> {
+  await eventually('the process is too old to count as started by a trap', async () => {
+    const { stdout: ticks } = await execa('cut', ['-d', ' ', '-f', '22', '/proc/self/stat']);
+    return Number(ticks) > Number(startOf(pid)) + 10;
+  });
 }
 
 /** A script that waits for `begin`, and then starts a process in the background. */
@@ -184,6 +190,26 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
     await run.ended;
     assert.ok(!startOf(child));
     assert.ok(startOf(service));
+  });
+
+  test('a process from between two signals is no service, even if dlock sees the end of the script first', async (t) => {
+    const [late, log] = [lateProcess(t), fresh('script')];
+    const run = await start(
+      `echo $$ > ${log}; trap 'trap - HUP' HUP; sh -c "$WORKER" & ${late.script}; wait`,
+    );
+    run.signal('SIGHUP');
+    await run.sees('SIGHUP');
+    const child = await late.begin();
+    await untilOld(child);
+    const script = Number((await lines(log))[0]);
+    run.ended.kill('SIGSTOP');
+    await eventually('dlock is suspended', () => hasStopped(Number(run.ended.pid)));
+    run.signal('SIGHUP');
+    await eventually('the script has ended', () => hasStopped(script));
+    run.ended.kill('SIGCONT');
+    await run.finish();
+    await run.ended;
+    assert.ok(!startOf(child));
   });
 
   test('a worker that ignores the signal is left alone for --grace', async () => {
