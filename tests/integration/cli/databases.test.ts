@@ -85,7 +85,7 @@ test('a URL without a user means the user who runs dlock, whatever USER says', a
     const outcome = await dlock(ran, { store: url.href, env: { USER: 'stale' } });
     // The server accepts that user, or names it in the error.
     if (outcome.exitCode === 69) assertLine(outcome, new RegExp(`["']${username}["']`));
-    else assert.deepEqual([outcome.exitCode, outcome.stdout, outcome.stderr], [0, 'ran', '']);
+    else assert.deepEqual([outcome.exitCode, outcome.stdout, outcome.stderr], [0, 'ran\n', '']);
   }
   const named = await dlock(ran, { store: postgres.href, env: { PGUSER: 'of_psql' } });
   assertLine(named, /"of_psql"/);
