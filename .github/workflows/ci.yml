@@ -36,7 +36,7 @@ jobs:
 
   test:
     name: Node ${{ matrix.node }}, ${{ matrix.redis }}
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04 # later images have no conda
     timeout-minutes: ${{ inputs.all-cases && 90 || 45 }}
     strategy:
       fail-fast: false

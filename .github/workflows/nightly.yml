@@ -23,7 +23,7 @@ jobs:
 
   stress:
     name: ${{ matrix.what }}
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04 # later images have no conda
     timeout-minutes: 120
     strategy:
       fail-fast: false
