@@ -226,8 +226,10 @@ test('signals, `Leases` and disposal work in a node:vm context, in which some te
     const { readFileSync } = require('node:fs');
     const { AbortController, AbortSignal, performance, setTimeout } = globalThis;
     const context = vm.createContext({ AbortController, AbortSignal, performance, setTimeout, process });
-    // In Node.js 24, the context has it as well.
-    vm.runInContext('delete Symbol.dispose; delete Symbol.asyncDispose', context);
+    // From Node.js 24 on, the context has the dispose symbols, and they cannot be deleted.
+    context.Symbol = new Proxy((name) => Symbol(name), {
+      get: (_, key) => (/dispose/i.test(key) ? undefined : Symbol[key]),
+    });
     const wrap = vm.runInContext(
       '(function (require, module, exports) {' + readFileSync(__dirname + '/dlock.cjs', 'utf8') + '\\n})',
       context,
@@ -270,7 +272,11 @@ test('signals, `Leases` and disposal work in a node:vm context, in which some te
 test('the library works in a runtime without startup snapshots, such as Bun before 1.4', async () => {
   const unknown = `data:text/javascript,${encodeURIComponent(`
     import v8 from 'node:v8';
-    v8.startupSnapshot.isBuildingSnapshot = () => { throw new Error('not implemented'); };
+    v8.startupSnapshot.isBuildingSnapshot = () => {
+      const error = new Error('not implemented');
+      // Node.js 24 calls this function, too.
+      if (!error.stack.split('\\n')[2].includes('node:')) throw error;
+    };
   `)}`;
   const take =
     "dlock.tryAcquire(new dlock.MemoryStore(), 'a').then(({ held }) => console.log(held));";
