@@ -123,7 +123,8 @@ describe('as another user', { skip: needsLinux || notRoot }, () => {
     const title = `69 if the home directory is hidden, as by ProtectHome= (--wait ${wait})`;
     test(title, { skip: noMounts }, async () => {
       const hide = 'mount -t tmpfs -o ro none "$(getent passwd 0 | cut -d: -f6)" && exec "$@"';
-      const command = ['--mount', 'sh', '-c', hide, 'sh', process.execPath, readable];
+      // Node.js itself may be installed in that directory.
+      const command = ['--mount', 'sh', '-c', hide, 'sh', `/proc/${process.pid}/exe`, readable];
       const outcome = await execa('unshare', [...command, '--wait', wait, 'job', '--', 'true'], {
         env: { DLOCK_STORE: undefined },
         reject: false,

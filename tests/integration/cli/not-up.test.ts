@@ -72,7 +72,7 @@ describe('a store that is not up', { concurrency: 3 }, () => {
     const directory = temporaryDirectory();
     const load = '--key-load-delay 2000 --loading-process-events-interval-bytes 1024';
     const keep = ['--dir', directory, '--enable-debug-command', 'yes'];
-    await using server = await startRedis([...keep, ...load.split(' ')]);
+    await using server = await startRedis([...keep, ...load.split(' ')], { onHost: true });
     const client = await createClient({ url: server.url }).connect();
     await client.sendCommand(['DEBUG', 'POPULATE', '50000', 'key', '100']);
     await client.sendCommand(['SAVE']);

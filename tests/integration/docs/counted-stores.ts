@@ -30,10 +30,13 @@ const protocols: Record<string, [Framing, RegExp?]> = {
 export type Connect = (url: string) => Promise<LockStore & AsyncDisposable>;
 export type Counted = Awaited<ReturnType<typeof openCounted>>;
 
+/** MySQL offers TLS by default, which would hide the requests from the proxy. */
+const withoutTls = (url: string) => (url.startsWith('mysql:') ? `${url}?ssl-mode=DISABLED` : url);
+
 /** Opens a store that stands for a process, with a proxy before each server. It has already used a lock. */
 export async function openCounted(
   { url, servers }: RunningStore,
-  connect: Connect = (url) => open(url, options),
+  connect: Connect = (url) => open(withoutTls(url), options),
 ) {
   const starting = url.split(',').map(async (direct, index) => {
     const port = Number(servers[index]?.port);
