@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { type Moment, now } from '../../base/clock.js';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';
-import { groupOf, startOf } from './list.js';
+import { groupOf, startOf, uptime } from './list.js';
 import { markVariable, ProcessTree } from './tree.js';
 
 /** The command could not be started. */
@@ -29,7 +29,7 @@ export class Command {
   readonly ended: Promise<ExitStatus>;
   readonly #process: ChildProcess;
   readonly #tree: ProcessTree | undefined;
-  /** When it started, also in hundredths of a second since Linux booted. Those are NaN on other systems. */
+  /** When dlock began to start it, also as an {@link uptime}. */
   readonly #started: { readonly at: Moment; readonly ticks: number };
 
   /**
@@ -45,11 +45,14 @@ export class Command {
     delete env.DLOCK_MAX_HOLD;
     if (maxHold < Infinity) env.DLOCK_MAX_HOLD = `${maxHold}`;
     if (fence !== undefined) env.DLOCK_FENCE = `${fence}`;
-    const at = now();
+    const [at, ticks] = [now(), uptime()];
     this.#process = start(command, commandArguments, env);
     const { pid } = this.#process;
     this.pid = pid;
-    this.#started = { at, ticks: Number(pid && startOf(pid)) };
+    // A busy machine may create the process much later. But in some containers, the uptime counts from another time.
+    const created = Number(pid && startOf(pid));
+    const isSameClock = ticks <= created && created <= uptime();
+    this.#started = { at, ticks: isSameClock ? ticks : created };
     if (pid !== undefined) {
       this.#tree = new ProcessTree({ pid, isRunning: () => this.#isRunning() }, mark);
     }

@@ -36,6 +36,11 @@ export function startOf(pid: number): string | undefined {
   return parseStat(pid, read(`/proc/${pid}/stat`))[0]?.started;
 }
 
+/** The hundredths of a second since Linux booted, in which it counts the starts of processes. NaN on other systems. */
+export function uptime(): number {
+  return Math.round(Number.parseFloat(read('/proc/uptime')) * 100);
+}
+
 /** The id of the group of a process. Undefined if the system does not tell it. */
 export function groupOf(pid: number): string | undefined {
   if (process.platform === 'linux') return fieldsOf(read(`/proc/${pid}/stat`))[2];

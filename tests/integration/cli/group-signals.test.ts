@@ -17,7 +17,9 @@ import {
 import { hasStopped } from '../../support/servers/processes.js';
 
 /** Runs `script`, in which `$WORKER` is a program for sh. The worker logs its signals, and goes on until `finish`. */
-async function start(script: string, ...options: string[]) {
+const start = (script: string, ...options: string[]) => startWith([], script, options);
+
+async function startWith(nodeOptions: string[], script: string, options: string[] = []) {
   const [store, log] = [fileStore(), fresh('log')];
   const { script: block, finish } = blockingScript();
   const traps = ['TERM', 'INT', 'HUP', 'USR1'].map(
@@ -37,7 +39,11 @@ async function start(script: string, ...options: string[]) {
     `${script}; true`,
   ];
   const env = { DLOCK_STORE: store, WORKER };
-  const ended = execa(process.execPath, args, { env, detached: true, reject: false });
+  const ended = execa(process.execPath, [...nodeOptions, ...args], {
+    env,
+    detached: true,
+    reject: false,
+  });
   let stderr = '';
   ended.stderr.on('data', (data) => (stderr += data));
   await eventually('the worker runs', async () => (await lines(log)).length > 0, 60_000);
@@ -125,6 +131,26 @@ describe('a signal to the group', { concurrency: 4, skip: needsLinux }, () => {
       assert.equal(await run.next(), 0);
     });
   }
+
+  test('a service runs on even if the machine was slow to start the command', async (t) => {
+    const slowly = `import { ChildProcess } from 'node:child_process';
+      const { spawn } = ChildProcess.prototype;
+      ChildProcess.prototype.spawn = function (options) {
+        if (options.file === 'sh') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_000);
+        return spawn.call(this, options);
+      };`;
+    const late = lateProcess(t);
+    const run = await startWith(
+      [`--import=data:text/javascript,${slowly}`],
+      `exec ${trapping(late.script)}`,
+    );
+    run.signal('SIGTERM');
+    await run.sees('SIGTERM');
+    const service = await late.begin();
+    await run.finish();
+    await run.ended;
+    assert.ok(startOf(service));
+  });
 
   test('the service of an inner script runs on, even if dlock signals a worker during the trap', async (t) => {
     const [late, trap] = [lateProcess(t), blockingScript()];
@@ -279,6 +305,7 @@ for (const [signal, fate] of [
     const late = lateProcess(t);
     const run = await start(`exec ${trapping(late.script)}`);
     run.ended.kill(signal);
+    await run.sees(signal);
     const service = await late.begin();
     await run.ended;
     assert.ok(!startOf(run.worker));
