@@ -42,6 +42,7 @@ async function startWith(nodeOptions: string[], script: string, options: string[
   const ended = execa(process.execPath, [...nodeOptions, ...args], {
     env,
     detached: true,
+    forceKillAfterDelay: false,
     reject: false,
   });
   let stderr = '';

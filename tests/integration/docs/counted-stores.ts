@@ -20,7 +20,7 @@ export const options = { ttl: 30_000, timeout: 300_000 };
 const protocols: Record<string, [Framing, RegExp?]> = {
   'redis:': [resp, /^\S+\s+\S+\s+(hello|ping|(un)?subscribe)\s/i],
   'postgres:': [postgres, /^[\0X]|^Q.{4}(SELECT pg_backend_pid|SELECT 1\0|(UN)?LISTEN)/s],
-  'mysql:': [mysql, /^.{3}[^\0]|^.{5}($|SET autocommit|SELECT 1$)/s],
+  'mysql:': [mysql, /^.{3}[^\0]|^.{5}$|^.{5,7}(SET autocommit|SELECT 1$)/s],
   'mongodb:': [mongodb, /^.{26,44}(ismaster|hello|ping|aggregate|getMore|killCursors)\0/s],
   'dynamodb:': [http, /"S":"ping"/],
   'etcd:': [http, /^POST \/v3\/(ping|watch) /],

@@ -93,7 +93,7 @@ const orders = {
 
   /** How many closed sockets cannot be collected. */
   async countRetained(): Promise<number> {
-    for (let round = 0; round < 3; round++) await sleep(50).then(collectGarbage);
+    for (let round = 0; round < 3; round++) await sleep(50).then(() => collectGarbage());
     return sockets.filter((socket) => socket.deref()?.destroyed).length;
   },
 
