@@ -42,7 +42,9 @@ export class Validity {
     if (this.mayHaveEnded && !isDeepStrictEqual(actual, expected)) {
       throw new LateError(`Expected ${expected} within ${this.#ttl} ms, but got ${actual} later`);
     }
-    assert.deepEqual(actual, expected, message);
+    // Node.js 26 refuses an undefined message.
+    if (message) assert.deepEqual(actual, expected, message);
+    else assert.deepEqual(actual, expected);
   }
 }
 
