@@ -7,6 +7,7 @@ import { openStore } from 'dlock-js/open';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Client, Pool } from 'pg';
 import postgres from 'postgres';
+import postgres4 from 'postgres4';
 import { eventually, thief } from '../../../../src/testing/fixture.js';
 import { startPgBouncer } from '../../../support/servers/pgbouncer.js';
 import { startPostgres } from '../../../support/servers/postgres.js';
@@ -106,17 +107,23 @@ describe('postgres behind PgBouncer, in transaction mode', () => {
     await eventually('no backend waits', async () => !(await isWaiting()));
   });
 
-  test('postgres.js: thirty locks can be acquired, extended and released at once', async () => {
-    const sql = postgres(bouncer.url);
-    const store = new PostgresStore(sql);
-    await Promise.all(
-      Array.from({ length: 30 }, async (_, index) => {
-        const lease = await acquire(store, `sql ${index}`);
-        await lease.extend();
-        assert.equal((await direct.acquire(`sql ${index}`, thief, 1_000)).granted, false);
-        assert.equal(await lease.release(), true);
-      }),
-    );
-    await sql.end();
-  });
+  const clients = {
+    'postgres.js 3': () => postgres(bouncer.url),
+    'postgres.js 4 with max_pipeline: 1': () => postgres4(bouncer.url, { max_pipeline: 1 }),
+  };
+  for (const [name, connect] of Object.entries(clients)) {
+    test(`${name}: thirty locks can be acquired, extended and released at once`, async () => {
+      const sql = connect();
+      const store = new PostgresStore(sql);
+      await Promise.all(
+        Array.from({ length: 30 }, async (_, index) => {
+          const lease = await acquire(store, `sql ${index}`);
+          await lease.extend();
+          assert.equal((await direct.acquire(`sql ${index}`, thief, 1_000)).granted, false);
+          assert.equal(await lease.release(), true);
+        }),
+      );
+      await sql.end();
+    });
+  }
 });
