@@ -353,13 +353,15 @@ describe('redis: failures and rights', () => {
 
   test('while the client is connected, the time limit of the client causes no timers', async (t) => {
     await using client = await connect();
-    const limits = t.mock.method(AbortSignal, 'timeout');
+    // Which of these the client uses depends on its version.
+    const timers = [t.mock.method(AbortSignal, 'timeout'), t.mock.method(globalThis, 'setTimeout')];
+    const countTimers = () => timers.reduce((sum, { mock }) => sum + mock.callCount(), 0);
     await using lease = await tryAcquire(new RedisStore(client), 'limit');
     await lease?.extend();
     assert.equal(await lease?.release(), true);
-    assert.equal(limits.mock.callCount(), 0);
+    assert.equal(countTimers(), 0);
     await client.ping();
-    assert.equal(limits.mock.callCount(), 1);
+    assert.equal(countTimers(), 1);
   });
 
   test('while the client is disconnected, it drops commands that it cannot send within its time limit', async () => {

@@ -149,7 +149,6 @@ otherCluster.add('one', mysql);
 const refused: Record<string, [client: object, hint: string]> = {
   'a pool of mysql2': [pool.pool, 'mysql2 that calls back; pass what its .promise() gives'],
   'a pool of mariadb/callback': [calling, 'mariadb/callback; import mariadb itself'],
-  'a cluster of mysql2': [cluster, 'a cluster of servers'],
   'some of a cluster of mysql2': [cluster.of('*'), 'a cluster of servers'],
   'some of a cluster of mariadb': [otherCluster.of('one'), 'a cluster of servers'],
 };
@@ -162,6 +161,14 @@ for (const [name, [client, hint]] of Object.entries(refused)) {
     });
   });
 }
+
+test('MysqlStore: a cluster of mysql2 is rejected', () => {
+  // With newer versions of mysql2, the message names its class.
+  assert.throws(
+    () => new MysqlStore(cluster as never),
+    /TypeError.*not .*(a cluster of servers|PoolCluster)/,
+  );
+});
 
 test('a value that is not a client is shown in the error', () => {
   for (const given of [undefined, null, 'redis://127.0.0.1', 6379, createClient]) {
