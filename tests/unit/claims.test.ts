@@ -43,7 +43,11 @@ const claims: Record<string, () => void> = {
   'Waiting processes take turns.'() {
     const turns = (row: string) =>
       table('16 processes')(row, 'sections by one').map((cell) => cell.split(' to ').map(Number));
-    for (const [least = NaN, most = NaN] of turns('dlock-js')) {
+    // The claim makes an exception for files.
+    const clients = ['redis', 'ioredis', 'memcache', 'pg', 'mysql2', 'etcd'];
+    for (const [least = NaN, most = NaN] of clients.flatMap((client) =>
+      turns(`dlock-js, ${client}`),
+    )) {
       assert.ok(least > 0 && most - least <= 2, `${least} to ${most}`);
     }
     const [[least = NaN, most = NaN] = []] = turns('redis-semaphore ');
