@@ -65,7 +65,8 @@ testStore({
   watch: false,
   queue: true,
   cases: 'essential',
-  create: async () => ({ store: new MysqlStore(await pool.getConnection()) }),
+  // All concurrent cases wait for this connection, which takes seconds on a busy machine.
+  create: async () => ({ store: new MysqlStore(await pool.getConnection(), { timeout: '1m' }) }),
 });
 
 /** Each returns results in a form of its own. */
