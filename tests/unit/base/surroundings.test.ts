@@ -177,8 +177,15 @@ test('an overdue timer is never set with a negative delay, about which Node.js 2
   assert.equal(stdout, 'set\nrang');
 });
 
-test('two processes from the same startup snapshot never use the same token', async () => {
+test('two processes from the same startup snapshot never use the same token', async (t) => {
   const blob = join(home, 'snapshot.blob');
+  const probe = await bundle('globalThis.kept = new (class extends Error {})();', 'probe.cjs');
+  const { signal } = await execa(
+    process.execPath,
+    ['--snapshot-blob', blob, '--build-snapshot', probe],
+    { reject: false },
+  );
+  if (signal) return t.skip('this Node.js crashes if a snapshot contains an error, as 22.24 does');
   const program = `
     import { tryAcquire } from './src/index.ts';
     import { MemoryStore } from './src/stores/memory/index.ts';
