@@ -2,32 +2,30 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { temporaryDirectory } from '../tests/support/servers/directories.js';
 import { startDynamodb } from '../tests/support/servers/dynamodb.js';
-import { provide } from '../tests/support/servers/install.js';
-import { memcached, redis, type ServerKind } from '../tests/support/servers/kinds.js';
 import { startMongodb, withoutMongodb } from '../tests/support/servers/mongodb.js';
 import { startPostgres } from '../tests/support/servers/postgres.js';
-import { startProcess } from '../tests/support/servers/processes.js';
-import { type OwnServer, startEtcd, startMysql } from '../tests/support/servers.js';
+import {
+  type Needs,
+  startEtcd,
+  startMemcached,
+  startMysql,
+  startRedis,
+} from '../tests/support/servers.js';
 import { openMysql, openPg } from './contestants/clients.js';
 import type { Addresses, Contestant } from './contestants/contestant.js';
 
-export const startRedis = (args: string[] = []) => start(redis, args);
-export const startMemcached = () => start(memcached);
-
-async function start(kind: ServerKind, args: string[] = []): Promise<OwnServer> {
-  await provide(kind);
-  return startProcess(kind, args);
-}
+/** A container's port forwarding would add to the measured times. */
+export const onHost: Needs = { onHost: true };
 
 /** All of them, with the tables of the locks. */
 export async function startServers(): Promise<{ addresses: Addresses; stop(): Promise<unknown> }> {
   if (withoutMongodb) throw new Error(`The bench needs MongoDB: ${withoutMongodb}`);
   const servers = await Promise.all([
-    startRedis(),
-    startMemcached(),
+    startRedis([], onHost),
+    startMemcached([], onHost),
     startPostgres(),
-    startMysql(),
-    startEtcd(),
+    startMysql([], onHost),
+    startEtcd([], onHost),
     startMongodb(),
     startDynamodb(),
   ]);

@@ -5,10 +5,11 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { startMemcached, startRedis } from '../../tests/support/servers.js';
 import { openNodeRedis } from '../contestants/clients.js';
 import type { Addresses, Contestant, Session } from '../contestants/contestant.js';
 import { able } from '../contestants/index.js';
-import { startMemcached, startRedis } from '../servers.js';
+import { onHost } from '../servers.js';
 import { number, type Table } from '../table.js';
 import { Worker } from '../workers.js';
 import type { Bench, Measure } from './measure.js';
@@ -42,7 +43,10 @@ export const measure: Measure = {
  * a lease of their own on the same servers, which are frozen once.
  */
 async function freeze(here: readonly Contestant[], { addresses }: Bench) {
-  const [redis, memcached] = await Promise.all([startRedis(), startMemcached()]);
+  const [redis, memcached] = await Promise.all([
+    startRedis([], onHost),
+    startMemcached([], onHost),
+  ]);
   const own: Addresses = { ...addresses, redis: redis.port, memcached: memcached.port };
   const workers = new Map<Contestant, Worker>();
   const start = async (contestant: Contestant) => {

@@ -93,8 +93,11 @@ export function sharedEtcd(): Promise<string> {
 }
 
 /** Unlike Redis and Memcached, etcd keeps its data when it is killed or restarted. */
-export async function startEtcd(args: string[] = []): Promise<OwnServer & { url: string }> {
-  const server = await start(etcd, args);
+export async function startEtcd(
+  args: string[] = [],
+  needs?: Needs,
+): Promise<OwnServer & { url: string }> {
+  const server = await start(etcd, args, needs);
   return { ...server, url: `http://127.0.0.1:${server.port}` };
 }
 
