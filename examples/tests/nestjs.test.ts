@@ -45,6 +45,27 @@ test('two instances run a job once for each time, and a shutdown lets it finish'
   assert.deepEqual(aborted, [false, false, false]);
 });
 
+test("a job runs during the application's onModuleDestroy, and ends before its onApplicationShutdown", async () => {
+  const events: string[] = [];
+  const database = {
+    onModuleDestroy: () => events.push('destroy'),
+    onApplicationShutdown: () => events.push('shutdown'),
+  };
+  @Module({ imports: [DlockModule], providers: [{ provide: 'database', useValue: database }] })
+  class WithDatabase {}
+
+  process.env.DLOCK_STORE = 'memory:';
+  const app = await NestFactory.createApplicationContext(WithDatabase, { logger: false });
+  app.get(Jobs).add('import', '* * * * * *', async () => {
+    events.push('job starts');
+    await eventually('the shutdown begins', () => events.includes('destroy'));
+    events.push('job ends');
+  });
+  await eventually('the job starts', () => events.length > 0, 90_000);
+  await app.close();
+  assert.deepEqual(events, ['job starts', 'destroy', 'job ends', 'shutdown']);
+});
+
 test('services of two instances exclude each other through the injected store', async () => {
   const [first, second] = await startTwoInstances();
   const lease = await tryAcquire(first.get(Orders).store, 'order 7');

@@ -237,6 +237,20 @@ describe('on call', { concurrency: 3 }, () => {
         assert.deepEqual(events, ['hung', 'aborted', 'ran']);
       });
 
+      test('a run shows as interrupted while the server that takes it over pauses', async () => {
+        const due = new Date(Date.now() - 60_000).toISOString();
+        const [, month, date, hour, minute] = due.split(/\D/).map(Number);
+        const period = `${due.slice(0, 16)}:00Z`;
+        await answered(store.acquire(attemptRecord('export', period, 1, 'began'), doneToken, day));
+        const pattern = `${minute} ${hour} ${date} ${month} *`;
+        await using _job = schedule(store, 'export', pattern, () => {}, { ttl: '5m' });
+        const named = kind === 'Memcached' ? ['--once', period] : [];
+        const status = () => statusOf(['export', ...named], how());
+        const isHeld = async () => (await status()).locks[0].holders.length > 0;
+        await eventually('the server holds the lock', isHeld, 120_000);
+        assert.deepEqual((await status()).job.run, { period, attempts: 1, state: 'interrupted' });
+      });
+
       test('dlock --once records its last failure, and renews an old success', async () => {
         const old = historyLife(store) - 7 * day;
         await answered(store.acquire(lastRecord('backup', 'success'), doneToken, old));

@@ -1,5 +1,7 @@
 /** Holds leases by `await using`, and checks that they are released at the end of their blocks. */
+
 import assert from 'node:assert/strict';
+import { setImmediate } from 'node:timers/promises';
 import { type Lease, tryAcquire } from 'dlock-js';
 import { MemoryStore } from 'dlock-js/memory';
 
@@ -29,3 +31,12 @@ await take((lease) => assert.equal(lease?.held, true));
 
 assert.equal(leases.length, 3);
 assert.ok(leases.every(({ held, signal }) => !held && !signal.aborted));
+
+// The manual says to write `return await`, since a plain `return` releases the lock before the work is done.
+async function isHeldDuringWork({ awaits }: { awaits: boolean }): Promise<boolean | undefined> {
+  await using lease = await tryAcquire(store, 'import');
+  const work = setImmediate().then(() => lease?.held);
+  return awaits ? await work : work;
+}
+assert.equal(await isHeldDuringWork({ awaits: true }), true);
+assert.equal(await isHeldDuringWork({ awaits: false }), false);
