@@ -1,6 +1,8 @@
 /** Keeps the number of workers constant, whatever faults hit them. */
+
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ended, startWorker } from '../../support/workers.js';
@@ -85,10 +87,17 @@ export class Crew {
     return worker;
   }
 
-  async #askForGauges({ worker }: Post): Promise<Gauges> {
+  async #askForGauges({ number, worker }: Post): Promise<Gauges> {
     tell(worker, 'gauges');
-    const [answer] = await once(worker, 'message', { signal: AbortSignal.timeout(orderTimeout) });
-    return answer;
+    try {
+      const [answer] = await once(worker, 'message', { signal: AbortSignal.timeout(orderTimeout) });
+      return answer;
+    } catch (cause) {
+      const journals = `the journals are in ${this.#directory}`;
+      throw new Error(`worker ${number} does not answer (${stateOf(worker)}); ${journals}`, {
+        cause,
+      });
+    }
   }
 
   async #end({ number, worker }: Post): Promise<void> {
@@ -105,4 +114,11 @@ export class Crew {
 /** A dead worker does not receive the order. Its exit is noticed elsewhere. */
 function tell(worker: ChildProcess, message: Message): void {
   worker.send(message, () => {});
+}
+
+/** Tells a dead worker from one that is stopped, blocked or in an endless loop. */
+function stateOf({ pid, exitCode, signalCode }: ChildProcess): string {
+  const ending = exitCode ?? signalCode;
+  if (ending !== null) return `ended with ${ending}`;
+  return /^State:.*\((.*)\)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 'alive';
 }
