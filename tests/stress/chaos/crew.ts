@@ -24,6 +24,7 @@ export class Crew {
   readonly #orders: Omit<Orders, 'journal'>;
   readonly #directory: string;
   readonly #posts: Post[];
+  readonly #killed = new WeakSet<ChildProcess>();
   /** Errors of workers that no fault can excuse. */
   readonly mishaps: string[] = [];
 
@@ -41,7 +42,7 @@ export class Crew {
   /** Kills a worker, even if it is stopped, and starts a new one on its post. */
   async replace(post: number): Promise<void> {
     const place = this.#at(post);
-    place.worker.kill('SIGKILL');
+    this.#kill(place.worker);
     await ended(place.worker);
     place.predecessors += 1;
     place.worker = this.#start(`${post}.${place.predecessors}`);
@@ -81,10 +82,15 @@ export class Crew {
     const orders: Orders = { ...this.#orders, journal: join(this.#directory, name) };
     const worker = startWorker(new URL('./worker.ts', import.meta.url), JSON.stringify(orders));
     worker.once('exit', (code, signal) => {
-      if (code !== 0 && signal !== 'SIGKILL')
+      if (code !== 0 && !(signal === 'SIGKILL' && this.#killed.has(worker)))
         this.mishaps.push(`worker ${name} ended with ${code ?? signal}`);
     });
     return worker;
+  }
+
+  #kill(worker: ChildProcess): void {
+    this.#killed.add(worker);
+    worker.kill('SIGKILL');
   }
 
   async #askForGauges({ number, worker }: Post): Promise<Gauges> {
@@ -104,7 +110,7 @@ export class Crew {
     tell(worker, 'stop');
     const late = setTimeout(() => {
       this.mishaps.push(`worker ${number} hangs`);
-      worker.kill('SIGKILL');
+      this.#kill(worker);
     }, orderTimeout);
     await ended(worker);
     clearTimeout(late);
