@@ -8,12 +8,14 @@ const [, why = ''] = /^## Why Dlock$(.*?)^## /ms.exec(read('README.md')) ?? [];
 const results = read('bench/RESULTS.md');
 
 /** The first table after a heading. The function returns the cells whose row and column begin with these words. */
-function table(heading: string): (row: string, column: string) => string[] {
+function table(heading: string, exceptRow?: string): (row: string, column: string) => string[] {
   const [text = ''] = /(^\|.*\n)+/m.exec(results.split(`# ${heading}\n`)[1] ?? '') ?? [];
   const [columns = [], ...rows] = text.split('\n').map((line) => line.split(/ *\| */).slice(1));
   return (row, column) => {
     const cells = rows
-      .filter(([name]) => name?.startsWith(row) && name !== 'dlock-js, memory')
+      .filter(
+        ([name]) => name?.startsWith(row) && name !== 'dlock-js, memory' && name !== exceptRow,
+      )
       .flatMap((each) => each.filter((_, index) => columns[index]?.startsWith(column)));
     assert.ok(cells.length > 0, `"${heading}" has no cell for ${row} and ${column}`);
     return cells;
@@ -41,13 +43,12 @@ const claims: Record<string, () => void> = {
   },
 
   'Waiting processes take turns.'() {
-    const turns = (row: string) =>
-      table('16 processes')(row, 'sections by one').map((cell) => cell.split(' to ').map(Number));
     // The claim makes an exception for files.
-    const clients = ['redis', 'ioredis', 'memcache', 'pg', 'mysql2', 'etcd'];
-    for (const [least = NaN, most = NaN] of clients.flatMap((client) =>
-      turns(`dlock-js, ${client}`),
-    )) {
+    const turns = (row: string) =>
+      table('16 processes', 'dlock-js, files')(row, 'sections by one').map((cell) =>
+        cell.split(' to ').map(Number),
+      );
+    for (const [least = NaN, most = NaN] of turns('dlock-js')) {
       assert.ok(least > 0 && most - least <= 2, `${least} to ${most}`);
     }
     const [[least = NaN, most = NaN] = []] = turns('redis-semaphore ');
