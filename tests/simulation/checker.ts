@@ -2,6 +2,7 @@
  * Checks a run: the simulation tells it of every call, lease and request, and has it check the invariants after each
  * step. `invariants.ts` lists them all.
  */
+
 import { getEventListeners } from 'node:events';
 import type { Lease } from '../../src/lease/lease.js';
 import type { Attempt } from '../../src/store.js';
@@ -13,7 +14,7 @@ import { KnownHolders } from './known-holders.js';
 import { Orphans } from './orphans.js';
 import type { SimulatedProcess } from './process.js';
 import { RequestChecker } from './request-checker.js';
-import type { Request, SimulatedServer } from './server.js';
+import type { Entry, Request, SimulatedServer } from './server.js';
 import type { Servers } from './servers.js';
 import { TokenHistory } from './token-history.js';
 import {
@@ -163,8 +164,7 @@ export class Checker {
   ): void {
     const { token } = lease;
     const who = label(token, process);
-    const isDone = (entry: Request & { readonly answer: Attempt | boolean }) =>
-      entry.token === token && entry.answer === true;
+    const isDone = (entry: Entry) => entry.token === token && entry.answer === true;
     if (ours) {
       const isTrue = status === 'handed over' || this.#servers.majorityDid(before, isDone);
       must(isTrue, 'release reports whether the lease was still held', `${who} was not held`);
@@ -174,9 +174,11 @@ export class Checker {
     // If the client sends a release twice, the second answer is "not held" although the first one succeeded.
     const isCertain = !this.#world.occurred.has('sent again') && !this.#servers.evicted(token);
     if (!wasHeld || !isCertain) return;
-    const isFreed = this.#servers.majorityDid(
-      before,
-      (entry) => isDone(entry) && entry.operation === 'release',
+    // Only the first answer of each server counts. A quorum sends a further release to give back a late vote.
+    const isAnswer = (entry: Entry) =>
+      entry.token === token && entry.operation === 'release' && typeof entry.answer === 'boolean';
+    const isFreed = this.#servers.majority(
+      (server) => server.log.slice(before.get(server)).find(isAnswer)?.answer === true,
     );
     must(!isFreed, 'release reports whether the lease was still held', `${who} was held`);
   }

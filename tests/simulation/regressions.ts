@@ -1,7 +1,7 @@
 /** Scripts that once broke an invariant, shrunk to the steps that matter. Every test run plays them. */
 import type { AnyScript } from './run.js';
 import { fleetRegressions } from './schedule/regressions.js';
-import type { Script, Take, TakeAll } from './script.js';
+import type { Lead, Script, Take, TakeAll } from './script.js';
 import type { Fate } from './wire.js';
 
 const take: Take = {
@@ -15,6 +15,16 @@ const take: Take = {
   observed: false,
   hold: 0,
   end: 'release',
+};
+
+const lead: Lead = {
+  do: 'lead',
+  name: 'a',
+  ttl: 150,
+  body: { ms: 0, fails: false },
+  abortAfter: undefined,
+  lag: 0,
+  echo: 'returns',
 };
 
 const group: TakeAll = {
@@ -786,6 +796,56 @@ export const regressions: readonly { readonly title: string; readonly script: An
         { after: 55, process: 0, action: take },
         { after: 35, process: 0, action: { do: 'cut', share: 0 } },
       ],
+    },
+  },
+  {
+    title: 'an attempt that has waited for admission times out soon after it is sent',
+    script: {
+      seed: 1083059467,
+      server: { ...server, timeout: 100 },
+      processes: [
+        steady,
+        {
+          ...steady,
+          ordered: true,
+          maxAttemptsInFlight: 2,
+          fates: [
+            { ...atOnce, back: 243 },
+            atOnce,
+            { kind: 'late', fails: 0, share: 0.9 },
+            { ...atOnce, back: 5 },
+          ],
+        },
+        steady,
+      ],
+      steps: [
+        { after: 0, process: 1, action: lead },
+        { after: 143, process: 1, action: lead },
+        { after: 102, process: 1, action: lead },
+        { after: 0, process: 0, action: lead },
+      ],
+    },
+  },
+  {
+    title: 'a member of a quorum refuses a release, and then gets and gives back a late vote',
+    script: {
+      seed: -7,
+      server,
+      members: 3,
+      processes: [
+        steady,
+        steady,
+        {
+          ...steady,
+          fates: [
+            atOnce,
+            { ...atOnce, there: 2, back: 5 },
+            { ...atOnce, there: 21 },
+            { ...atOnce, there: 70 },
+          ],
+        },
+      ],
+      steps: [{ after: 0, process: 2, action: { ...take, ttl: 60, hold: 1 } }],
     },
   },
   ...fleetRegressions,

@@ -51,7 +51,8 @@ export class RequestChecker {
     this.#sentAt.set(request, this.#servers.mark());
     this.#tokens.used(token, process);
     if (heir) this.#tokens.used(heir, process);
-    this.#checkInFlight(process, request);
+    // The timeout of an attempt includes its wait for admission, which the store does not see.
+    if (operation !== 'acquire' || maxAttempts === Infinity) this.#checkInFlight(process, request);
     this.#checkLimit(process, request);
     if (operation === 'acquire') this.#checkNeed(process, request);
     if (operation === 'acquire' && token !== 'done') this.#checkRoom(process, maxAttempts);

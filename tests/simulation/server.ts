@@ -67,7 +67,7 @@ export const others = ['a', 'b', 'c'] as const;
 export const intruder = 'intruder';
 
 /** An executed request, with true times. On a frozen server, `received` is before `at`. */
-interface Entry extends Request {
+export interface Entry extends Request {
   readonly received: number;
   readonly at: number;
   readonly answer: Attempt | boolean;

@@ -1,7 +1,5 @@
 /** The servers that all simulated processes share: a single one, or the members of a quorum. */
-import type { SimulatedServer } from './server.js';
-
-type Entry = SimulatedServer['log'][number];
+import type { Entry, SimulatedServer } from './server.js';
 
 export class Servers {
   readonly all: readonly SimulatedServer[];
