@@ -135,4 +135,10 @@ export const quorumMutants: readonly Mutant[] = [
     text: 'isShared: limit > 1 };',
     replacement: 'isShared: false };',
   },
+  {
+    name: 'a release that a majority has confirmed resolves to false',
+    file: 'stores/quorum/index.ts',
+    text: '(wasHeld) => wasHeld);\n    poll.ask(this.#members, (member) => member.release(',
+    replacement: '() => false);\n    poll.ask(this.#members, (member) => member.release(',
+  },
 ];

@@ -51,7 +51,8 @@ export class RequestChecker {
     this.#sentAt.set(request, this.#servers.mark());
     this.#tokens.used(token, process);
     if (heir) this.#tokens.used(heir, process);
-    // The timeout of an attempt includes its wait for admission, which the store does not see.
+    // The timeout of an attempt includes its wait for admission, which the store does not see. So if a store
+    // limits attempts, this cannot tell whether an earlier one is still awaited, and only `#checkRoom` counts them.
     if (operation !== 'acquire' || maxAttempts === Infinity) this.#checkInFlight(process, request);
     this.#checkLimit(process, request);
     if (operation === 'acquire') this.#checkNeed(process, request);

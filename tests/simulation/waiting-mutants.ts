@@ -20,4 +20,10 @@ export const waitingMutants: readonly Mutant[] = [
     text: 'const longest = 250;',
     replacement: 'const longest = 2_500;',
   },
+  {
+    name: 'each new waiter makes the queue ask the store',
+    file: 'waiting/local-queue.ts',
+    text: 'if (!this.#isServing) {',
+    replacement: 'if (true) {',
+  },
 ];
