@@ -90,8 +90,12 @@ export async function lead(program: Program, action: Lead): Promise<void> {
 /** Resolves after `ms`, or `lag` after the signal aborts. */
 async function passes({ process }: Program, signal: AbortSignal, ms: number, lag: number) {
   await new Promise<void>((resolve) => {
-    process.later(ms, resolve);
     const onAbort = () => process.later(lag, resolve);
+    process.later(ms, () => {
+      // Node.js would keep the signal for its listener, and with it the whole simulated world.
+      signal.removeEventListener('abort', onAbort);
+      resolve();
+    });
     if (signal.aborted) onAbort();
     else signal.addEventListener('abort', onAbort, { once: true });
   });
