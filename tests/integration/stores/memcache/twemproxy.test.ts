@@ -21,7 +21,9 @@ async function startTwemproxy(server: string) {
     const words = (host: string, port: number, folder = '') => {
       const file = join(folder, 'proxy.yml');
       writeFileSync(file, `pool:\n  listen: ${host}:${port}\n  servers:\n    - ${server}:1\n`);
-      return ['-c', file, '-a', host, '-s', `${statisticsPort}`];
+      // Debian's defaults for these files need root.
+      const ownFiles = ['-o', join(folder, 'proxy.log'), '-p', join(folder, 'proxy.pid')];
+      return ['-c', file, ...ownFiles, '-a', host, '-s', `${statisticsPort}`];
     };
     return startProcess({ program, arguments: words, isUp }, []);
   });
