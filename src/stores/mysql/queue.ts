@@ -90,7 +90,10 @@ export class Queue {
 
   /** Remembers that a release reserves the lock for this token, which will ask for it next. */
   reserved(heir: HashedRequest): void {
-    this.#places.set(placeOf(heir), { ...newPlace, firstUntil: Infinity });
+    const place = placeOf(heir);
+    // An heir loses its place. Otherwise the lock would seem reserved for it again after its own release.
+    if (this.#places.has(place)) this.#removeLater(place, [place]);
+    this.#places.set(place, { ...newPlace, firstUntil: Infinity });
   }
 
   /**

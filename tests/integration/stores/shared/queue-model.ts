@@ -60,6 +60,12 @@ const examples = [
   'try a, wait b, wait c, pass b, wait c, wait b, leave b, wait c',
 ].map(scriptOf);
 
+/** The same for every store, even if it only follows the order. */
+const examplesOfOrder = [
+  // The former place of an heir does not delay the next token.
+  'wait a, wait b, pass b, wait b, leave b, wait a',
+].map(scriptOf);
+
 /** One lock in the store, and the same lock in the model. */
 class Comparison {
   readonly #lock = randomUUID();
@@ -191,10 +197,11 @@ async function compare(subject: Subject, t: TestContext): Promise<void> {
       compared += await comparison.play(script);
     },
   );
+  const fixed = subject.follows === 'all' ? [...examples, ...examplesOfOrder] : examplesOfOrder;
   await fc.assert(agrees, {
     numRuns: Number(process.env.DLOCK_FUZZ_RUNS ?? 60),
     ...(!process.env.DLOCK_ALL_CASES && { seed: 1 }),
-    examples: subject.follows === 'all' ? examples.map((script): [Step[]] => [script]) : [],
+    examples: fixed.map((script): [Step[]] => [script]),
     includeErrorInReport: true,
   });
   const summary = `the server answered ${compared} of ${planned} steps in time`;
