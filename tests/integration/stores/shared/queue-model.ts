@@ -60,7 +60,7 @@ const examples = [
   'try a, wait b, wait c, pass b, wait c, wait b, leave b, wait c',
 ].map(scriptOf);
 
-/** The same for every store, even if it only follows the order. */
+/** Rare cases that use only exclusive locks, so that every store can run them. */
 const examplesOfOrder = [
   // The former place of an heir does not delay the next token.
   'wait a, wait b, pass b, wait b, leave b, wait a',
