@@ -8,13 +8,13 @@ const [, why = ''] = /^## Why Dlock$(.*?)^## /ms.exec(read('README.md')) ?? [];
 const results = read('bench/RESULTS.md');
 
 /** The first table after a heading. The function returns the cells whose row and column begin with these words. */
-function table(heading: string, exceptRow?: string): (row: string, column: string) => string[] {
+function table(heading: string, except?: RegExp): (row: string, column: string) => string[] {
   const [text = ''] = /(^\|.*\n)+/m.exec(results.split(`# ${heading}\n`)[1] ?? '') ?? [];
   const [columns = [], ...rows] = text.split('\n').map((line) => line.split(/ *\| */).slice(1));
   return (row, column) => {
     const cells = rows
       .filter(
-        ([name]) => name?.startsWith(row) && name !== 'dlock-js, memory' && name !== exceptRow,
+        ([name]) => name?.startsWith(row) && name !== 'dlock-js, memory' && !except?.test(name),
       )
       .flatMap((each) => each.filter((_, index) => columns[index]?.startsWith(column)));
     assert.ok(cells.length > 0, `"${heading}" has no cell for ${row} and ${column}`);
@@ -43,9 +43,9 @@ const claims: Record<string, () => void> = {
   },
 
   'Waiting processes take turns.'() {
-    // The claim makes an exception for files.
+    // The claim makes an exception for these stores.
     const turns = (row: string) =>
-      table('16 processes', 'dlock-js, files')(row, 'sections by one').map((cell) =>
+      table('16 processes', /^dlock-js, (files|memcache)/)(row, 'sections by one').map((cell) =>
         cell.split(' to ').map(Number),
       );
     for (const [least = NaN, most = NaN] of turns('dlock-js')) {
