@@ -43,13 +43,14 @@ const claims: Record<string, () => void> = {
   },
 
   'Waiting processes take turns.'() {
-    // The claim makes an exception for these stores.
-    const turns = (row: string) =>
-      table('16 processes', /^dlock-js, (files|memcache)/)(row, 'sections by one').map((cell) =>
+    const turns = (row: string, except?: RegExp) =>
+      table('16 processes', except)(row, 'sections by one').map((cell) =>
         cell.split(' to ').map(Number),
       );
-    for (const [least = NaN, most = NaN] of turns('dlock-js')) {
-      assert.ok(least > 0 && most - least <= 2, `${least} to ${most}`);
+    for (const [least = NaN] of turns('dlock-js')) assert.ok(least > 0, 'a process got no turn');
+    // The README says that these stores can be less even.
+    for (const [least = NaN, most = NaN] of turns('dlock-js', /^dlock-js, (files|memcache)/)) {
+      assert.ok(most - least <= 2, `${least} to ${most}`);
     }
     const [[least = NaN, most = NaN] = []] = turns('redis-semaphore ');
     assert.ok(most >= 3 * least, `${least} to ${most}`);
