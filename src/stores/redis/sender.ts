@@ -94,6 +94,16 @@ export class ScriptSender {
   }
 }
 
+/** Whether the server has refused one of the keys, or their combination. Proxies say so in words of their own. */
+export function isAboutKeys(error: unknown): boolean {
+  return /NOPERM.*key|slot|same (node|server|shard)/i.test(`${Object(error).message}`);
+}
+
+/** Whether `send` retries after this error, if it has the time. */
+export function isTemporary(error: unknown): boolean {
+  return reasonToRetry(error) !== undefined;
+}
+
 /** Adds a remedy to an error of the client, if there is one. */
 function withRemedy(error: unknown): unknown {
   if (error instanceof Error && error.message.startsWith('CROSSSLOT')) {

@@ -126,6 +126,7 @@ async function moveSlotOf(key: string) {
   return {
     end,
     refusals,
+    source: from.client,
     async [Symbol.asyncDispose]() {
       await end();
       for (const client of clients) client.disconnect();
@@ -238,6 +239,24 @@ describe('cluster', () => {
       assert.ok((await store.acquire(key, thief, 600_000)).granted);
       await using _move = await moveSlotOf(`dlock:${key}`);
       assert.equal(await store.extend(key, thief, 600_000, 1, { label: 'web-3', since: 0 }), true);
+    });
+
+    test(`${name}: while a slot moves, a renewal without an owner keeps the fence, and is never refused`, async (t) => {
+      const { store, close } = await open();
+      t.after(close);
+      const key = `fenced by ${name}`;
+      assert.ok((await store.acquire(key, thief, 600_000)).granted);
+      await using move = await moveSlotOf(`dlock:${key}`);
+      const fence = `\0dlock:${key}`;
+      assert.equal(await store.extend(key, thief, 3_600_000, 1), true);
+      await eventually(
+        'the fence is kept',
+        async () => (await move.source.pttl(fence)) > 3_600_000,
+      );
+      // The node now takes the fence for a key that has moved.
+      await move.source.del(fence);
+      assert.equal(await store.extend(key, thief, 3_600_000, 1), true);
+      assert.equal(await move.refusals(), 0);
     });
   }
 

@@ -24,7 +24,7 @@ test('a client that throws synchronously fails only that operation', async () =>
 /** A client whose server rejects requests for several locks with this error. */
 function refusingSeveral(words: string) {
   const evaluate = async (_: string, { keys }: { keys: string[] }) => {
-    if (keys.length > 3) throw new Error(words);
+    if (keys.length > 4) throw new Error(words);
     return [1];
   };
   return Object.assign(createClient(), { eval: evaluate, evalSha: evaluate });
@@ -99,8 +99,8 @@ test('a command function gets one lock in each request, and its errors do not re
 test('after the server has lost its scripts, leases are still renewed in one request', async () => {
   const sizes: number[] = [];
   const evaluate = async (_: string, { keys }: { keys: string[] }) => {
-    sizes.push(keys.length / 3);
-    return keys.slice(0, keys.length / 3).map(() => 1);
+    sizes.push(keys.length / 4);
+    return keys.slice(0, keys.length / 4).map(() => 1);
   };
   const evalSha = async () => {
     throw new Error('NOSCRIPT No matching script. Please use EVAL.');
