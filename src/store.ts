@@ -150,7 +150,7 @@ export interface LockStore {
     | undefined;
 
   /**
-   * Resolves once the store's own background work has ended, such as deleting what is no longer used. Optional.
+   * Resolves once the store's own background work has ended or paused, such as deleting unused locks. Optional.
    */
   settled?: (() => Promise<void>) | undefined;
 

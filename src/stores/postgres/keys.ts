@@ -1,7 +1,7 @@
 /** The key and the name of a lock in the table. */
 import { sha256 } from '../shared/sha256.js';
 
-interface LockKey {
+export interface LockKey {
   /** A hash: text cannot hold every name, an index no long ones, and a collation may take two names for the same. */
   readonly key: string;
   readonly shownName: string;

@@ -175,7 +175,10 @@ describe('postgres: a failover', { concurrency: true }, () => {
       await assert.rejects(attempt(), /all connections of postgres\.js are busy/);
       for (const reserved of both) reserved.release();
       await using other = openSql(create, proxy.port);
-      await tryAcquire(new PostgresStore(other.client), name);
+      const first = new PostgresStore(other.client);
+      await tryAcquire(first, name);
+      // If a sweep occupied the connection, the pool would open another one, which works.
+      await first.settled();
       proxy.silence();
       const store = new PostgresStore(other.client, { timeout: 300 });
       await assert.rejects(tryAcquire(store, name), new RegExp(`vanished, the option .${remedy}`));

@@ -147,6 +147,19 @@ for (const table of ['Locks', 'order', 'app.Locks', '_1']) {
   });
 }
 
+test('a table that is larger than a sample is swept, whatever its name', async () => {
+  const table = 'Old-app$1.order';
+  await database.query('CREATE SCHEMA "Old-app$1"');
+  await database.query(schema(table));
+  await database.query(`INSERT INTO "Old-app$1"."order" (key, name)
+    SELECT sha256(int4send(i)), 'stale' FROM generate_series(1, 20000) AS i`);
+  const store = new PostgresStore(database, { table });
+  await store.release('import', 'nobody');
+  await store.settled();
+  const { rows } = await database.query('SELECT count(*) FROM "Old-app$1"."order"');
+  assert.deepEqual(rows, [{ count: 19_000 }]);
+});
+
 test('with ifNotExists, a migration can run again, also in a schema whose name has a hyphen', async () => {
   const table = 'my-app$1.locks';
   await database.query('CREATE SCHEMA "my-app$1"');

@@ -11,7 +11,8 @@ const [held, fence, now] = [100, 10 ** 15, 10 ** 15];
 test('the results of removals in the background are not kept', async () => {
   const errors: WeakRef<Error>[] = [];
   const store = new MysqlStore(async (text) => {
-    if (text.startsWith('SELECT')) return [{ seen: `${now} ${now + 1_000} ${fence} 0 0 1 0` }];
+    if (text.includes('CONCAT_WS')) return [{ seen: `${now} ${now + 1_000} ${fence} 0 0 1 0` }];
+    if (text.startsWith('SELECT')) return [];
     if (!text.includes('DELETE')) return { insertId: held };
     const error = new Error('the server has gone away');
     errors.push(new WeakRef(error));
