@@ -50,6 +50,7 @@ export class FileStore implements LockStore {
   /** The start of the names of this store's wake files. */
   readonly #mailbox = newId().slice(0, 8);
   readonly #locks: CasLocks;
+  #firstBatch: Promise<void> | undefined;
 
   /** @throws TypeError or RangeError for an invalid path or invalid options. */
   constructor(directory: string, options?: WithDurations<FileStoreOptions>) {
@@ -82,7 +83,7 @@ export class FileStore implements LockStore {
     if (!/^[\w-]*$/.test(token))
       throw new TypeError('A token must consist of letters, digits, _ and -');
     const attempt = await this.#locks.acquire(name, token, ttl, limit, patience);
-    if (attempt.granted) sweepHourly(this.#states.directory);
+    if (attempt.granted) this.#firstBatch = sweepHourly(this.#states.directory) ?? this.#firstBatch;
     return attempt;
   }
 
@@ -106,5 +107,10 @@ export class FileStore implements LockStore {
     const wakeFile = new WakeFile(this.#states.pathOf(name), this.#mailbox, wake);
     await wakeFile.open();
     return disposable(() => wakeFile.close());
+  }
+
+  /** Waits briefly for the removal of some unused locks. A short command would otherwise exit before it has listed them. */
+  async settled(): Promise<void> {
+    await this.#firstBatch;
   }
 }

@@ -5,9 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { FileStore } from 'dlock-js/file';
+import { useClock } from '../../../../src/base/clock.js';
 import { newAsideName } from '../../../../src/stores/file/state.js';
 import { sweep } from '../../../../src/stores/file/sweep.js';
 import { eventually } from '../../../../src/testing/fixture.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { day, withWallClock } from '../../../support/wall-clock.js';
 import { ended, startWorker } from '../../../support/workers.js';
 import { killBefore, runToTheEnd, stopBefore } from './stepped-worker.js';
@@ -177,6 +179,33 @@ test('sweep: starts in the background when a lock is taken, and does not keep th
   const left = (await readdir(directory)).length;
   assert.ok(left < count, 'the sweep has started');
   assert.ok(left > 1, 'the process did not wait for it');
+});
+
+test('sweep: stops after a thousand locks if none of them is unused', async () => {
+  const directory = join(root, 'young');
+  for (let index = 0; index < 1_500; index++) {
+    await mkdir(join(directory, `lock-${index}`), { recursive: true });
+    await writeFile(join(directory, `lock-${index}`, `7,7,${Date.now()},`), '');
+  }
+  let pauses = 0;
+  await sweep(directory, () => pauses++);
+  assert.equal(pauses, Math.floor(1_000 / 64));
+});
+
+test('sweep: settled waits for the first batch, and for no other', async (t) => {
+  const directory = join(root, 'settled');
+  for (let index = 0; index < 100; index++) {
+    await mkdir(join(directory, `lock-${index}`), { recursive: true });
+    await writeFile(join(directory, `lock-${index}`, '7,7,1000,'), '');
+  }
+  // Neither the time limit nor the pause can end.
+  new FakeClock().install();
+  t.after(() => useClock());
+  const store = new FileStore(directory);
+  await store.acquire('lock-0', 'a', 60_000);
+  await store.settled();
+  // The batch of 63 may include the lock that is held.
+  assert.ok([37, 38].includes((await readdir(directory)).length));
 });
 
 test('sweep: a waiting process is woken if its wake file is deleted, and can take the lock', async () => {
