@@ -35,6 +35,7 @@ export const measures: { readonly [name: string]: Entry } = {
   },
   'scheduled-job': { title: 'A scheduled job', load: () => import('./scheduled-job.js') },
   tenants: { title: 'A schedule for each tenant', load: () => import('./tenants.js') },
+  leftovers: { title: 'What released locks leave behind', load: () => import('./leftovers.js') },
   status: { title: 'dlock --status', load: () => import('./status.js') },
 };
 

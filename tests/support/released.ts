@@ -27,12 +27,13 @@ export const releases = {
   '1.0.0': { commit: '0c1a324', stores: indexFiles },
   '1.1.0': { commit: 'd499e92', stores: indexFiles },
   '1.2.0': { commit: '0c660cd', stores: indexFiles },
+  '1.3.0': { commit: 'c8fdef0', stores: indexFiles },
 };
 
 /** Undefined if the git history does not contain it. In CI, that is an error. */
-export async function loadReleased(
+export async function loadReleased<Stores = { MemcacheStore: typeof MemcacheStore }>(
   { commit, stores } = releases['1.0.0-rc.1'],
-): Promise<(Version & { MemcacheStore: typeof MemcacheStore }) | undefined> {
+): Promise<(Version & Stores) | undefined> {
   const folder = await sourcesOf(commit);
   if (!folder) return undefined;
   const files = ['index.ts', ...stores.map((file) => `stores/${file}`)];

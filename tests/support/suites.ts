@@ -37,6 +37,7 @@ const nightly = [
   'tests/integration/faults/hostile-directories.test.ts',
   'tests/integration/faults/hostile-replies.test.ts',
   'tests/integration/stores/file/model.test.ts',
+  'tests/integration/stores/shared/aged.serial.test.ts',
   'tests/stress/chaos/chaos.serial.test.ts',
   'tests/stress/scale/scale.test.ts',
   'tests/stress/weather/mutants.serial.test.ts',
