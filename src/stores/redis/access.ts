@@ -11,8 +11,8 @@ export interface RedisAccess {
   readonly openSubscriber: OpenSubscriber;
   /** Whether the subscriber and the scripts always use the same server, so not in a cluster or behind Sentinel. */
   readonly hasOneServer: boolean;
-  /** Undefined for a function, which does not tell. */
-  readonly isCluster?: boolean;
+  /** Also true for a function, which does not tell. */
+  readonly mayBeCluster?: boolean;
   /** True for a function: it may choose the database by the async context of its caller. */
   readonly dependsOnCaller?: boolean;
   /** The database that each script must select, because the client may be in another one without knowing it. */

@@ -27,6 +27,7 @@ export function accessByFunction(send: RedisCommand): RedisAccess {
     reconnect: async () => {},
     isConnected: () => undefined,
     hasOneServer: false,
+    mayBeCluster: true,
     dependsOnCaller: true,
   };
 }

@@ -63,7 +63,7 @@ export class GlideStore extends RedisLocks {
       isConnected: () => undefined,
       // The listener may be connected to another server than the client, such as a replica.
       hasOneServer: false,
-      isCluster: 'invokeScriptWithRoute' in client,
+      mayBeCluster: 'invokeScriptWithRoute' in client,
     };
     super('GlideStore', access, others);
   }

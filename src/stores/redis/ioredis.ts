@@ -79,7 +79,7 @@ export class IoredisStore extends RedisLocks {
       isConnected: () => client.status === 'ready',
       databaseToSelect: () => databaseToSelect(client as Selecting),
       hasOneServer: !client.isCluster && !client.options.sentinels,
-      isCluster: Boolean(client.isCluster),
+      mayBeCluster: Boolean(client.isCluster),
     };
     super('IoredisStore', access, options);
   }

@@ -57,7 +57,7 @@ export function accessToNodeRedis(client: RedisClient): RedisAccess {
     isConnected: () => (failover.substitute ?? client).isReady,
     reconnect: async () => hasOneServer(client) && failover.reconnect(),
     hasOneServer: hasOneServer(client),
-    isCluster: Boolean(client.getMasters),
+    mayBeCluster: Boolean(client.getMasters),
   };
 }
 

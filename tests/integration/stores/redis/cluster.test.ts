@@ -231,7 +231,12 @@ describe('cluster', () => {
     assert.deepEqual(extended, [true, true, true, true]);
   });
 
-  for (const [name, open] of Object.entries(clients)) {
+  const byFunction: Open = () => {
+    const client = new Cluster(nodes, { slotsRefreshTimeout: 30_000 });
+    const store = new RedisStore((command, args) => client.call(command.toLowerCase(), ...args));
+    return { store, close: () => client.disconnect() };
+  };
+  for (const [name, open] of Object.entries({ ...clients, 'a command function': byFunction })) {
     test(`${name}: while a slot moves, a renewal that would record the owner succeeds`, async (t) => {
       const { store, close } = await open();
       t.after(close);
