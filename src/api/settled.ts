@@ -19,7 +19,7 @@ export interface SettledOptions {
  * If an attempt is aborted or fails, it rejects at once, but its request may still be in flight, and take the lock.
  * Dlock then releases that lock in the background. This usually takes a moment; if the store does not answer, it takes
  * until the lock has expired, and until the client has given up the request. `settled` does not wait for leases that
- * are held: release them first.
+ * are held: release them first. If the store is deleting old locks, `settled` waits for one batch of them at most.
  *
  * ```ts
  * shutdown.abort(); // the signal of all waiting callers, and of all bodies

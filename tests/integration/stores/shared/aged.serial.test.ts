@@ -114,6 +114,11 @@ for (const [kind, open] of Object.entries(agedTables)) {
     await table.fill('young', 30_000);
     await table.fill('stale', 30_000);
     const [old, current] = [table.create(released), table.create()];
+    await locked(current, 'import', () => {});
+    await eventually(
+      'the new sweep is under way',
+      async () => (await table.count('stale')) < 30_000,
+    );
     const tries = [() => released.tryAcquire(old, 'import'), () => tryAcquire(current, 'import')];
     let fence = 0;
     await eventually('all stale rows are gone', async () => {

@@ -1,7 +1,7 @@
 /** What starts the sweep of a table, and how long a process waits for it. Large tables are in `aged.serial.test.ts`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { locked, tryAcquire } from 'dlock-js';
+import { locked, settled, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { type AgedTable, agedTables } from '../../../support/aged-stores.js';
@@ -14,9 +14,10 @@ const uses: Record<string, (table: AgedTable) => Promise<unknown>> = {
     const { exitCode } = await dlock(['--min-hold', '1m', 'b', '--', 'true'], { store: url });
     assert.equal(exitCode, 0);
   },
-  async 'a store that leaves its lock to expire, and closes'({ url }) {
-    await using store = await openStore(url);
+  async 'a store that leaves its lock to expire, and is settled'(table) {
+    const store = table.create();
     await tryAcquire(store, 'c', { renew: false });
+    await settled(store);
   },
   async 'many stores that each leave a lock to expire, and never close'(table) {
     for (let order = 0; order < 300; order++) {
@@ -28,7 +29,7 @@ const uses: Record<string, (table: AgedTable) => Promise<unknown>> = {
 async function assertDeletesOneBatch(table: AgedTable, url: string): Promise<void> {
   await table.fill('stale', 20_000);
   const store = await openStore(url, { timeout: '1m' });
-  await tryAcquire(store, 'd', { renew: false });
+  await locked(store, 'd', () => {});
   await store.close();
   assert.equal(await table.count('stale'), 19_000);
 }
