@@ -111,3 +111,15 @@ test('after the server has lost its scripts, leases are still renewed in one req
   for (let round = 0; round < 2; round++) assert.deepEqual(await renew(), [true, true, true]);
   assert.deepEqual(sizes, [3, 3]);
 });
+
+test('an extension succeeds even if the separate request for its fence fails or hangs', async (t) => {
+  // The time limit does not keep the process alive, as a real connection would.
+  const alive = setInterval(() => {}, 60_000);
+  t.after(() => clearInterval(alive));
+  for (const fault of [() => Promise.reject(new Error('closed')), () => new Promise(() => {})]) {
+    let requests = 0;
+    const store = new RedisStore(async () => (++requests === 1 ? [1] : fault()));
+    assert.equal(await store.extend('a', 'token', 100, 1), true);
+    assert.equal(requests, 2);
+  }
+});
