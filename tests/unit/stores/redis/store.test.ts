@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { createClient } from 'redis';
+import { pause, useClock } from '../../../../src/base/clock.js';
 import { accessByFunction } from '../../../../src/stores/redis/command-function.js';
 import { RedisStore } from '../../../../src/stores/redis/index.js';
 import { tryScript } from '../../../../src/stores/redis/scripts.js';
 import { ScriptSender } from '../../../../src/stores/redis/sender.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 test('a client that throws synchronously fails only that operation', async () => {
   const refuse = () => {
@@ -112,14 +114,16 @@ test('after the server has lost its scripts, leases are still renewed in one req
   assert.deepEqual(sizes, [3, 3]);
 });
 
-test('an extension succeeds even if the separate request for its fence fails or hangs', async (t) => {
-  // The time limit does not keep the process alive, as a real connection would.
-  const alive = setInterval(() => {}, 60_000);
-  t.after(() => clearInterval(alive));
+test('a slow renewal succeeds in time, even if the separate request for its fence fails or hangs', async (t) => {
+  const clock = new FakeClock();
+  clock.install();
+  t.after(() => useClock());
   for (const fault of [() => Promise.reject(new Error('closed')), () => new Promise(() => {})]) {
     let requests = 0;
-    const store = new RedisStore(async () => (++requests === 1 ? [1] : fault()));
-    assert.equal(await store.extend('a', 'token', 100, 1), true);
+    const store = new RedisStore(() => (++requests === 1 ? pause(900).then(() => [1]) : fault()));
+    const extension = store.extend('a', 'token', 3_000, 1);
+    await clock.advance(999);
+    assert.equal(await Promise.race([extension, 'late']), true);
     assert.equal(requests, 2);
   }
 });
