@@ -181,7 +181,7 @@ test('sweep: starts in the background when a lock is taken, and does not keep th
   assert.ok(left > 1, 'the process did not wait for it');
 });
 
-test('sweep: stops after a thousand locks if none of them is unused', async () => {
+test('sweep: stops after a thousand locks, unless it finds unused ones', async () => {
   const directory = join(root, 'young');
   for (let index = 0; index < 1_500; index++) {
     await mkdir(join(directory, `lock-${index}`), { recursive: true });
@@ -190,6 +190,8 @@ test('sweep: stops after a thousand locks if none of them is unused', async () =
   let pauses = 0;
   await sweep(directory, () => pauses++);
   assert.equal(pauses, Math.floor(1_000 / 64));
+  await later(directory, 2 * day);
+  assert.deepEqual(await readdir(directory), []);
 });
 
 test('sweep: settled waits for the first batch, and for no other', async (t) => {

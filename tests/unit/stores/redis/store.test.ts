@@ -98,6 +98,21 @@ test('a command function gets one lock in each request, and its errors do not re
   assert.equal(send.mock.callCount(), 2);
 });
 
+test('an extension without an owner is repeated only if one of its keys may have caused the error', async () => {
+  const requestsAfter = {
+    'MISCONF Redis is configured to save RDB snapshots': 1,
+    "NOPERM this user has no permissions to run the 'eval' command": 1,
+    'NOPERM No permissions to access a key': 2,
+    "ERR 'EVAL' command keys must in same slot": 2,
+  };
+  for (const [message, requests] of Object.entries(requestsAfter)) {
+    const evaluate = mock.fn(() => Promise.reject(new Error(message)));
+    const store = new RedisStore(Object.assign(createClient(), { eval: evaluate }));
+    await assert.rejects(store.extend('a', 'token', 1_000, 1), { message });
+    assert.equal(evaluate.mock.callCount(), requests, message);
+  }
+});
+
 test('after the server has lost its scripts, leases are still renewed in one request', async () => {
   const sizes: number[] = [];
   const evaluate = async (_: string, { keys }: { keys: string[] }) => {

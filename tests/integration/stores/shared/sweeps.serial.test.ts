@@ -1,4 +1,7 @@
-/** What starts the sweep of a table, and how long a process waits for it. Large tables are in `aged.serial.test.ts`. */
+/**
+ * What starts the sweep of a table, and how long a process waits for it. Large tables are in `aged.serial.test.ts`.
+ * This file runs alone, since the command gives its batch only half a second.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { locked, settled, tryAcquire } from 'dlock-js';
