@@ -142,3 +142,18 @@ test('a slow renewal succeeds in time, even if the separate request for its fenc
     assert.equal(requests, 2);
   }
 });
+
+test('the time of a refused request shortens the wait for the fence', async (t) => {
+  const clock = new FakeClock();
+  clock.install();
+  t.after(() => useClock());
+  let requests = 0;
+  const store = new RedisStore(async () => {
+    await pause(400);
+    if (++requests === 1) throw new Error('NOPERM No permissions to access a key');
+    return [1];
+  });
+  const extension = store.extend('a', 'token', 3_000, 1, { label: 'web-3', since: 0 });
+  await clock.advance(999);
+  assert.equal(await Promise.race([extension, 'late']), true);
+});
