@@ -99,7 +99,7 @@ export function accessTo(
 ): Access<Query> {
   const warn = uncommittedWarning(
     'MysqlStore',
-    'Turn autocommit on, and make sure that each BEGIN is followed by COMMIT or ROLLBACK before the store gets the connection',
+    "If an ORM puts the store's queries into the caller's transaction, as typeorm-transactional, Sequelize with CLS and MikroORM do, give the store a pool of its own. Otherwise turn autocommit on, and make sure that each BEGIN is followed by COMMIT or ROLLBACK before the store gets the connection",
   );
   const checked = (answer: unknown, connection?: MysqlSender) => {
     if (isUncommitted(answer, connection)) warn();

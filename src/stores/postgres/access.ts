@@ -76,7 +76,7 @@ const pool = 'a pool of pg';
 const newWarning = () =>
   uncommittedWarning(
     'PostgresStore',
-    'Make sure that each BEGIN is followed by COMMIT or ROLLBACK before the store gets the connection, or give the store a pool of its own',
+    'Make sure that each BEGIN is followed by COMMIT or ROLLBACK before the store gets the connection, or give the store a pool of its own. Do not send BEGIN by pool.query, since the COMMIT can then reach another connection',
   );
 
 const accesses = {

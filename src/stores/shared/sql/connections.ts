@@ -57,7 +57,8 @@ export function unpooledExecutor<Value, Answer>(
         throw error;
       }
     },
-    obstacle: () => `if the server has vanished, ${remedy}`,
+    obstacle: () =>
+      `the client's connections may all be busy, or the server may have vanished; in both cases, give the store ${pool} for itself`,
   };
 }
 

@@ -1,5 +1,5 @@
 /**
- * The warning for a statement that has run in a transaction of the application. The store does not refuse such a
+ * The warning for a connection that is in a transaction of the application. The store does not refuse such a
  * connection, since applications wrap their tests in a transaction.
  */
 import { warn } from '../../../base/warnings.js';
@@ -11,7 +11,7 @@ export function uncommittedWarning(store: string, remedy: string): () => void {
     if (hasWarned) return;
     hasWarned = true;
     warn(
-      `${store} has used a connection with an open transaction. A rollback undoes the store's changes, so a lock can get two holders, and a period can run twice. ${remedy}`,
+      `${store} was given a connection with an open transaction. A rollback can undo the store's changes, so a lock can get two holders, and a period can run twice. ${remedy}`,
       'DLOCK_UNCOMMITTED',
     );
   };

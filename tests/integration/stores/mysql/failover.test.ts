@@ -180,7 +180,7 @@ describe('mysql: a failover', { concurrency: true }, () => {
     const store = new MysqlStore(() => new Promise(() => {}), { timeout: 100 });
     await assert.rejects(tryAcquire(store, 'vanished'), {
       message:
-        /: no answer within 100 ms; if the server has vanished, pass a pool of mysql2\/promise or mariadb/,
+        /: no answer within 100 ms; .* the server may have vanished; .* a pool of mysql2\/promise or mariadb/,
     });
   });
 });
