@@ -11,7 +11,7 @@ import { Redis } from 'ioredis';
 import { createClient, createClientPool, createSentinel } from 'redis';
 import { createClient as createClient4 } from 'redis4';
 import { createClient as createClient5, createClientPool as createClientPool5 } from 'redis5';
-import { eventually } from '../../../../src/testing/fixture.js';
+import { eventually, thief } from '../../../../src/testing/fixture.js';
 import { clients, connected, type OpeningClient } from '../../../support/clients.js';
 import { openGlide } from '../../../support/glide.js';
 import { startSentinelGroup } from '../../../support/servers/sentinel.js';
@@ -257,3 +257,25 @@ test('a command function may choose the database by the async context of its cal
     for (const client of tenants) client.destroy();
   }
 });
+
+for (const isStrict of [false, true]) {
+  test(`a Proxy that chooses the tenant's client keeps batched leases${isStrict ? ', also if it throws without a tenant' : ''}`, async (t) => {
+    const open = (db: number) => new Redis({ host: '127.0.0.1', port: server.port, db });
+    const [shared, ...tenants] = [open(0), open(1), open(2)];
+    for (const client of [shared, ...tenants]) t.after(() => client.disconnect());
+    const tenant = new AsyncLocalStorage<Redis>();
+    const proxy = new Proxy(shared, {
+      get(_, key) {
+        const client = tenant.getStore() ?? (isStrict ? assert.fail('no tenant') : shared);
+        const member = Reflect.get(client, key);
+        return typeof member === 'function' ? member.bind(client) : member;
+      },
+    });
+    const store = tenant.run(shared, () => new IoredisStore(proxy));
+    const forEach = <T>(request: () => Promise<T>) =>
+      Promise.all(tenants.map((client) => tenant.run(client, request)));
+    await forEach(() => store.acquire('batched', thief, 60_000));
+    assert.deepEqual(await forEach(() => store.extend('batched', thief, 60_000)), [true, true]);
+    assert.deepEqual(await forEach(() => store.release('batched', thief)), [true, true]);
+  });
+}
