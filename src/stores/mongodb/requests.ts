@@ -1,5 +1,7 @@
 /** Sends the requests of a MongoStore, with options that override those of the client, the database and the collection. */
+
 import { reasonOf } from '../../base/errors.js';
+import { warnOnce } from '../../base/warnings.js';
 import { abortAfter } from '../shared/abort-after.js';
 import { unexpected } from '../shared/replies.js';
 import type { MongoCollection } from './collection.js';
@@ -122,6 +124,12 @@ export class Requests {
 
   /** Updates in a transaction of the application, which has its own write concern and time limit. */
   updateIn(session: object, filter: object, change: object): Promise<unknown> {
+    if (!Object(session).inTransaction?.()) {
+      warnOnce(
+        'The session for recordIn is missing or in no transaction, so the period stays done even if the results are rolled back. Call run.recordIn(store.transactionOf(session)) inside the transaction, with its session',
+        'DLOCK_NO_TRANSACTION',
+      );
+    }
     return this.#collection
       .updateOne(filter, change, { ...plainValues, session })
       .catch(throwWithoutTokens);

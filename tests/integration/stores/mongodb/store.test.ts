@@ -341,6 +341,26 @@ async function testMongodb(): Promise<void> {
       assert.equal((await results.findOne())?.results, 1);
     });
 
+    test('once: recordIn warns once if its session is missing or in no transaction', async (t) => {
+      const { mock } = t.mock.method(process, 'emitWarning', () => {});
+      const warnings = () =>
+        mock.calls.filter((call) => Object(call.arguments[1]).code === 'DLOCK_NO_TRANSACTION');
+      const record = (name: string, session: object) =>
+        once(store, name, '2026-11-24', (_lease, run) =>
+          run.recordIn(store.transactionOf(session)),
+        );
+      await client.withSession(async (session) => {
+        await once(store, 'inside', '2026-11-24', (_lease, run) =>
+          session.withTransaction(() => run.recordIn(store.transactionOf(session))),
+        );
+        assert.equal(warnings().length, 0);
+        assert.equal((await record('outside', session)).ran, true);
+        assert.equal(warnings().length, 1);
+      });
+      assert.equal((await record('without', undefined as never)).ran, true);
+      assert.equal(warnings().length, 1);
+    });
+
     test('once: a run that has lost its lease is not recorded', async () => {
       const lost = once(store, 'lost', '2026-11-24', (_lease, run) =>
         client.withSession((session) =>
