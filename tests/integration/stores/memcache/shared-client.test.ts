@@ -214,3 +214,14 @@ describe('client.shutdown()', { concurrency: true }, () => {
     });
   }
 });
+
+test('an idle leader stays alive on the connection that follows a restart of the server', async (t) => {
+  await using server = await startMemcached();
+  const args = [server.address, 'a leader with a wrapped store after a restart', 'leader'];
+  const leader = forkWorker(new URL('workers/script.ts', import.meta.url), args);
+  t.after(() => leader.kill());
+  assert.equal(await nextMessage(leader), 'ready');
+  await server.restart();
+  leader.send('lead');
+  assert.equal(await nextMessage(leader), 'renewed');
+});

@@ -1,6 +1,7 @@
 /** Scripts that must end after `client.shutdown()`, and leaders that must not. Arguments: server, story, name of a lock. */
 import assert from 'node:assert/strict';
 import { subscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
 import { acquire, type LockStore, lead, locked } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
 import { MemcacheClient } from 'memcache-client';
@@ -8,6 +9,11 @@ import { MemcacheClient } from 'memcache-client';
 const [server = '', story = '', name = ''] = process.argv.slice(2);
 const client = new MemcacheClient({ server, connectTimeout: 2_000 });
 const store = new MemcacheStore(client);
+const wrapped: LockStore = {
+  acquire: store.acquire.bind(store),
+  extend: store.extend.bind(store),
+  release: store.release.bind(store),
+};
 const free = `${name}-free`;
 const warmUp = () => locked(store, free, () => {});
 
@@ -52,11 +58,13 @@ const stories: Record<string, () => Promise<void>> = {
   async 'a leader with a wrapped store on a reopened connection'() {
     await store.release(free, 'nobody');
     client.shutdown();
-    await leadIdly({
-      acquire: store.acquire.bind(store),
-      extend: store.extend.bind(store),
-      release: store.release.bind(store),
-    });
+    await leadIdly(wrapped);
+  },
+  async 'a leader with a wrapped store after a restart'() {
+    await warmUp();
+    process.send?.('ready');
+    await once(process, 'message');
+    await leadIdly(wrapped);
   },
 };
 await (stories[story] ?? assert.fail(`there is no story "${story}"`))();
