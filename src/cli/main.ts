@@ -18,8 +18,8 @@ async function main(): Promise<ExitStatus> {
   try {
     const args = process.argv.slice(2);
     if (args[0] === watchdogArgument) {
-      await stopOrphans(args[1] ?? '', new Messages());
-      return exitCodes.success;
+      const isStopped = await stopOrphans(args[1] ?? '', new Messages());
+      return isStopped ? exitCodes.success : exitCodes.internalError;
     }
     const settings = readArguments(args, process.env);
     if (settings === 'help') return await print(help).then(() => exitCodes.success);

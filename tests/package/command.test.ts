@@ -32,3 +32,17 @@ test('npx dlock-js runs the command, since the package has only one', async () =
   });
   assert.deepEqual([outcome.exitCode, outcome.stdout], [3, 'job'], outcome.stderr);
 });
+
+test('on Deno, the watchdog stops the command when dlock is killed', async () => {
+  const script = 'sleep 30 && echo survived & kill -KILL $PPID; wait';
+  const args = ['run', '--allow-all', start, 'killed', '--', 'sh', '-c', script];
+  const { stdout, stderr } = await execa('deno', args, {
+    cwd: consumer.folder,
+    preferLocal: true,
+    localDir: import.meta.dirname,
+    env: { DLOCK_STORE: `file://${consumer.folder}/store`, DENO_NO_UPDATE_CHECK: '1' },
+    reject: false,
+  });
+  assert.equal(stdout, '');
+  assert.match(stderr, /dlock has died/);
+});

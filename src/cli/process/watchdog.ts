@@ -31,7 +31,7 @@ interface Order {
 }
 
 /**
- * Each line from dlock has the mark, the pid or `-`, and the order. The paths are in variables, so that
+ * Each line from dlock has the mark, the pid or `-`, and the order. The paths and the message are in variables, so that
  * `pkill -9 -f dlock` does not match the watchdog.
  *
  * If the second dlock fails, perhaps because a deployment has removed its files, the shell itself kills the command. If
@@ -43,13 +43,14 @@ last=; while read -r line; do last=$line; done
 mark=\${last%% *} last=\${last#* }
 pid=\${last%% *} order=\${last#* }
 "$WATCHDOG_RUNTIME" "$WATCHDOG_PROGRAM" ${watchdogArgument} "$order" && exit
-exec 2>/dev/null
+exec 3>&2 2>/dev/null
 [ /proc/self -ef /proc/$$ ] && proc=/proc || proc=/dev/null
 having() { grep -l "$1" $proc/[0-9]*/"$2" | cut -d/ -f3; }
 stop() { kill -STOP "$1" && for child in $(having "^PPid:.$1$" status); do stop "$child"; done; kill -KILL "$1"; }
 [ -z "$mark" ] || kill -STOP $(having "$mark" environ)
 [ "$pid" = - ] || stop "$pid"
-[ -z "$mark" ] || for round in 1 2 3; do for each in $(having "$mark" environ); do stop "$each"; done; done`;
+[ -z "$mark" ] || for round in 1 2 3; do for each in $(having "$mark" environ); do stop "$each"; done; done
+echo "$WATCHDOG_MESSAGE" >&3`;
 
 export class Watchdog {
   #order: Order;
@@ -90,6 +91,8 @@ export class Watchdog {
         SHELLOPTS: undefined,
         WATCHDOG_RUNTIME: process.execPath,
         WATCHDOG_PROGRAM: process.argv[1],
+        WATCHDOG_MESSAGE:
+          'dlock: the watchdog has sent SIGKILL to the command, since dlock has died',
       },
     });
     this.#process.on('error', this.#onError);
@@ -106,8 +109,13 @@ export class Watchdog {
   }
 }
 
-/** The work of the second dlock. The lock stays taken until its ttl has passed. */
-export async function stopOrphans(order: string, messages: Messages): Promise<void> {
+/**
+ * The work of the second dlock. Resolves to false if the shell must kill the command. The lock stays taken until its ttl
+ * has passed.
+ */
+export async function stopOrphans(order: string, messages: Messages): Promise<boolean> {
+  // Before any message, since a full stderr would delay the shell.
+  if (!maySendSignals()) return false;
   const { lock, mark, pid, started, grace, killAt }: Order = JSON.parse(order);
   const tell = (text: string) => messages.write('error', `${lock}: ${text}`);
   tell('dlock has died; stopping the command');
@@ -116,6 +124,17 @@ export async function stopOrphans(order: string, messages: Messages): Promise<vo
   await tree.stop(Math.min(grace, killAt - Date.now()));
   for (const warning of tree.warnings) tell(warning);
   await messages.flushed();
+  return tree.warnings.length === 0 || !pid || !exists(pid);
+}
+
+/** On Deno, the second dlock has none of the permissions of the first. */
+function maySendSignals(): boolean {
+  try {
+    return process.kill(process.ppid, 0);
+  } catch (error) {
+    // The system itself has refused, which only means that the shell has ended.
+    return /^(EPERM|ESRCH)$/.test(Object(error).code);
+  }
 }
 
 function exists(pid: number): boolean {

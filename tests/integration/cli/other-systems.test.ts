@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { symlink, writeFile } from 'node:fs/promises';
 import { describe, test } from 'node:test';
-import { dlock, fresh, needsLinux } from '../../support/command.js';
+import { dlock, fresh, listenTo, needsLinux } from '../../support/command.js';
 
 /** Returns the variables under which dlock starts `shell` in place of /bin/sh, and first runs `more`. */
 async function withShell(shell: string, more = ''): Promise<NodeJS.ProcessEnv> {
@@ -42,6 +42,24 @@ describe('on other systems', { concurrency: true, skip: needsLinux }, () => {
     });
     assert.equal(exitCode, 0);
     assert.match(`${stderr}`, /if dlock is killed, the command will keep running/);
+  });
+
+  test('if the second dlock cannot read /proc, the shell of the watchdog stops the command', async () => {
+    const env = await withShell(
+      '/bin/sh',
+      `const fs = require('node:fs');
+      for (const name of process.argv[2] === '--internal-watchdog' ? ['readFileSync', 'readlinkSync'] : []) {
+        const read = fs[name];
+        fs[name] = (path, ...rest) => read(String(path).startsWith('/proc') ? '/no/proc' : path, ...rest);
+      }
+      require('node:module').syncBuiltinESMExports();`,
+    );
+    const started = dlock(['-v', 'job', '--', 'sh', '-c', 'sleep 30; echo survived'], { env });
+    await listenTo(started)('the command runs');
+    started.kill('SIGKILL');
+    const { stdout, stderr } = await started;
+    assert.equal(stdout, '');
+    assert.match(`${stderr}`, /the watchdog has sent SIGKILL/);
   });
 
   test('on Windows, a run prints nothing', async () => {
