@@ -39,6 +39,9 @@ const messages = [
   /too many (open )?connections|no more connections allowed|max(imum)? client/i,
   /^(Connection terminated|Socket closed unexpectedly|socket (end|error)|The client is (closed|offline))/,
   /^connection .* closed$|^not connected$|Connection was killed|server conn crashed/,
+  // A proxy cannot reach its server: twemproxy passes on the system's words, and Envoy and PgBouncer have their own.
+  /^ERR (Connection (refused|reset)|Broken pipe|No route to host|(Host|Network) is (down|unreachable))/,
+  /\b(no upstream host|upstream failure|pgbouncer cannot connect to server|server_login_retry)\b/,
   / within \d+ ms|time(d )?out/i,
 ];
 

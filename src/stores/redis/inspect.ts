@@ -1,6 +1,7 @@
 /** Reads and breaks locks in Redis, for the command. It reads without scripts, which a read-only user may not run. */
 import { createHash } from 'node:crypto';
 import { clock } from '../../base/clock.js';
+import { reasonOf } from '../../base/errors.js';
 import { isPeriodLock } from '../../base/names.js';
 import {
   canBeLock,
@@ -48,7 +49,7 @@ export function inspectRedis(client: CommandClient, prefix: string): Inspector {
   /** @param key tells a cluster the node. */
   function send<Reply = string | null>(key: string | undefined, ...words: string[]) {
     const route = client.masters ? [key, false] : client.getSentinelNode ? [false] : [];
-    return client.sendCommand(...route, words) as Promise<Reply>;
+    return client.sendCommand(...route, words).catch(suspectProxy) as Promise<Reply>;
   }
   const get = <Reply = string | null>(command: string, key: string, ...words: string[]) =>
     send<Reply>(key, command, key, ...words);
@@ -154,6 +155,15 @@ export function inspectRedis(client: CommandClient, prefix: string): Inspector {
       );
     },
   };
+}
+
+/** twemproxy closes the connection when it gets TIME or SCAN, so the next command fails, too. Other proxies answer. */
+function suspectProxy(cause: unknown): never {
+  const reason = reasonOf(cause);
+  const signs = /Socket closed|ECONNRESET|EPIPE|client is offline|(unknown|unsupported) command/;
+  if (!signs.test(reason)) throw cause;
+  const advice = 'if the URL names a proxy, it probably lacks TIME or SCAN, so name Redis itself';
+  throw new Error(`${reason}; ${advice}`, { cause });
 }
 
 /** A key of another type is the application's own. The empty string is no token either. */

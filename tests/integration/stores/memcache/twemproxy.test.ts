@@ -1,36 +1,15 @@
 /** Memcached behind twemproxy, which closes the connection after a command that it cannot parse. */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { tryAcquire } from 'dlock-js';
 import { thief } from '../../../../src/testing/fixture.js';
 import { clients } from '../../../support/clients.js';
 import { allKeys } from '../../../support/memcached-talk.js';
-import { provide } from '../../../support/servers/install.js';
-import { ask, onFreePort } from '../../../support/servers/ports.js';
-import { startProcess } from '../../../support/servers/processes.js';
+import { startTwemproxy } from '../../../support/servers/twemproxy.js';
 import { startMemcached } from '../../../support/servers.js';
 
-/** @param server `host:port` of Memcached. */
-async function startTwemproxy(server: string) {
-  const program = 'nutcracker';
-  await provide({ program, debianPackage: 'nutcracker' });
-  const isUp = async (port: number) => (await ask(port, 'get nothing')) === 'END\r\n';
-  return onFreePort((statisticsPort) => {
-    const words = (host: string, port: number, folder = '') => {
-      const file = join(folder, 'proxy.yml');
-      writeFileSync(file, `pool:\n  listen: ${host}:${port}\n  servers:\n    - ${server}:1\n`);
-      // Debian's defaults for these files need root.
-      const ownFiles = ['-o', join(folder, 'proxy.log'), '-p', join(folder, 'proxy.pid')];
-      return ['-c', file, ...ownFiles, '-a', host, '-s', `${statisticsPort}`];
-    };
-    return startProcess({ program, arguments: words, isUp }, []);
-  });
-}
-
 const server = await startMemcached();
-const proxy = await startTwemproxy(server.address);
+const proxy = await startTwemproxy('memcached', server.port);
 const client = await clients['memcache-client'](`memcache://127.0.0.1:${proxy.port}`);
 after(async () => {
   await client.close();
