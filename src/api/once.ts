@@ -3,7 +3,7 @@
 import { readTime } from '../base/arguments.js';
 import { clock, pause } from '../base/clock.js';
 import type { WithDurations } from '../base/duration.js';
-import { LeaseLostError, StoreError } from '../base/errors.js';
+import { DlockError, LeaseLostError, StoreError } from '../base/errors.js';
 import { doneToken, lockNamed, periodLock } from '../base/names.js';
 import { periodWarning } from '../base/periods.js';
 import { warnOnce } from '../base/warnings.js';
@@ -140,19 +140,37 @@ async function runPeriod<T>(
   body: (lease: Lease, run: Run) => T | Promise<T>,
 ): Promise<Ended<T>> {
   const run = new PeriodRun(lease, periodLease, done);
+  let isFinished = false;
   try {
-    const value = await runUnder(periodLease, () => {
+    const value = await runUnder(periodLease, async () => {
       // It may have been lost while this process waited for the period.
       lease.assertHeld();
-      return body(lease, run);
+      const result = await body(lease, run);
+      // A body that has lost its lease may have returned early.
+      isFinished = lease.held;
+      return result;
     });
     const outcome = { ran: true, value } as const;
     if (await run.isRecorded()) return { outcome, stands: true };
-    await record(lease, periodLease, done);
+    await record(lease, periodLease, done).catch((error) => {
+      throw isFinished ? sayWorkWasDone(error) : error;
+    });
     return { outcome, stands: false };
   } finally {
     await run.giveBack();
   }
+}
+
+/**
+ * Otherwise "failed to acquire" would read as if the body had never begun. The error stays the same object, since a
+ * caller may compare it with the reason of the lease's signal.
+ */
+function sayWorkWasDone(error: unknown): unknown {
+  if (!(error instanceof DlockError)) return error;
+  const { message, stack = '' } = error;
+  error.message = `The work was done, but could not be recorded, so it may run again. ${message}`;
+  error.stack = `${stack}`.replace(message, () => error.message);
+  return error;
 }
 
 /** Marks the period as done. If the store fails, tries again while the lock is held, but see `longestRefusal`. */

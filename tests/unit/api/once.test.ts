@@ -196,7 +196,26 @@ test('once fails and frees the lock if the store renews it, but keeps refusing t
   await clock.advance(15_000);
   assert.equal(outcome, undefined);
   await clock.advance(10_000);
-  assert.match(`${outcome}`, /^StoreError: .*out of memory/);
+  const { stack, code, lock, operation } = Object(outcome);
+  for (const text of [`${outcome}`, stack]) {
+    assert.match(text, /^StoreError: The work was done, but could not be recorded.*out of memory/);
+  }
+  assert.deepEqual([code, lock, operation], ['ERR_DLOCK_STORE', 'import', 'acquire']);
   await using next = await tryAcquire(store, 'import');
   assert.ok(next);
 });
+
+for (const isFinished of [true, false]) {
+  test(`in an outage, the error ${isFinished ? 'says that a finished' : 'does not say that an aborted'} body has done its work`, async () => {
+    const failing = altered(store, { extend: () => Promise.reject(new Error('down')) });
+    let signal: AbortSignal | undefined;
+    const body = async (lease: Lease) => {
+      signal = lease.signal;
+      if (!isFinished) await new Promise((resolve) => signal?.addEventListener('abort', resolve));
+    };
+    const error = await clock.passing(once(failing, 'hook', 'id', body).catch((error) => error));
+    assert.equal(error.code, 'ERR_DLOCK_LEASE_LOST');
+    assert.equal(error.message.startsWith('The work was done'), isFinished);
+    if (isFinished) assert.equal(error, signal?.reason);
+  });
+}
