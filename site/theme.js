@@ -39,6 +39,7 @@ export const manual = {
   'Your project': [
     'docs/installing.md',
     'docs/frameworks.md',
+    'docs/orms.md',
     'docs/testing.md',
     'docs/migrating.md',
   ],

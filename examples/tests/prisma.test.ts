@@ -13,6 +13,7 @@ import { once, tryAcquire } from 'dlock-js';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { altered, eventually } from '../../src/testing/fixture.js';
 import { testStore } from '../../src/testing/index.js';
+import { postgresRecipe } from '../../tests/integration/docs/orm-recipes.js';
 import { openSchema } from '../../tests/support/servers/postgres.js';
 import { PrismaClient } from '../prisma/client/client.js';
 import { refreshReport, storeOver } from '../prisma-fence.js';
@@ -35,7 +36,10 @@ testStore({
   watch: false,
   sharing: true,
   cases: 'essential',
-  create: () => ({ store, other: new PostgresStore(own.pool) }),
+  create: () => ({
+    store: postgresRecipe('Prisma', { prisma }),
+    other: new PostgresStore(own.pool),
+  }),
 });
 
 test('a worker that has lost its lease without noticing cannot write, and its transaction is rolled back', async () => {

@@ -1,6 +1,7 @@
 /** MysqlStore with each supported client: mysql2, mariadb, and query builders. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { MikroORM } from '@mikro-orm/mysql';
 import { tryAcquire } from 'dlock-js';
 import { MysqlStore } from 'dlock-js/mysql';
 import { testStore } from 'dlock-js/testing';
@@ -10,8 +11,11 @@ import knex from 'knex';
 import { CompiledQuery, Kysely, MysqlDialect } from 'kysely';
 import * as mariadb from 'mariadb';
 import { createPool } from 'mysql2';
+import { Sequelize } from 'sequelize';
+import { DataSource } from 'typeorm';
 import { countTogether } from '../../../support/many-processes.js';
 import { openDatabase } from '../../../support/mysql.js';
+import { mysqlRecipe } from '../../docs/orm-recipes.js';
 
 const database = await openDatabase();
 after(() => database[Symbol.asyncDispose]());
@@ -48,17 +52,30 @@ testStore({
   },
 });
 
-testStore({
-  name: 'MysqlStore, Knex',
-  watch: false,
-  queue: true,
-  cases: 'essential',
-  create() {
+const orms = {
+  async Knex() {
     const builder = knex({ client: 'mysql2', connection: address });
-    const store = new MysqlStore((text, values) => builder.raw(text, values as never));
-    return { store, other: new MysqlStore(pool), close: () => builder.destroy() };
+    return { store: mysqlRecipe('Knex', { knex: builder }), close: () => builder.destroy() };
   },
-});
+  async Sequelize() {
+    const sequelize = new Sequelize(url, { logging: false });
+    return { store: mysqlRecipe('Sequelize', { sequelize }), close: () => sequelize.close() };
+  },
+  async MikroORM() {
+    const orm = await MikroORM.init({ clientUrl: url, discovery: { warnWhenNoEntities: false } });
+    return { store: mysqlRecipe('MikroORM', { orm }), close: () => orm.close() };
+  },
+};
+
+for (const [name, open] of Object.entries(orms)) {
+  testStore({
+    name: `MysqlStore, ${name}`,
+    watch: false,
+    queue: true,
+    cases: 'essential',
+    create: async () => ({ ...(await open()), other: new MysqlStore(pool) }),
+  });
+}
 
 testStore({
   name: 'MysqlStore, one connection',
@@ -73,11 +90,12 @@ testStore({
 const builders = {
   async Kysely() {
     const dialect = new MysqlDialect({ pool: createPool(url) });
-    const builder = new Kysely<unknown>({ dialect });
-    const store = new MysqlStore((text, values) =>
-      builder.executeQuery(CompiledQuery.raw(text, values)),
-    );
-    return { store, close: () => builder.destroy() };
+    const db = new Kysely<unknown>({ dialect });
+    return { store: mysqlRecipe('Kysely', { db, CompiledQuery }), close: () => db.destroy() };
+  },
+  async TypeORM() {
+    const dataSource = await new DataSource({ type: 'mysql', url }).initialize();
+    return { store: mysqlRecipe('TypeORM', { dataSource }), close: () => dataSource.destroy() };
   },
   async Drizzle() {
     const client = database.connect();
