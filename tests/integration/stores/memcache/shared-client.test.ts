@@ -14,7 +14,7 @@ import { itemOf, say } from '../../../support/memcached-talk.js';
 import { passOn, startProxy } from '../../../support/proxy/proxy.js';
 import { listenOnFreePort } from '../../../support/servers/ports.js';
 import { selfSigned } from '../../../support/servers/tls.js';
-import { startMemcached } from '../../../support/servers.js';
+import { type OwnServer, startMemcached } from '../../../support/servers.js';
 import { ended, forkWorker, nextMessage } from '../../../support/workers.js';
 import { slips, surviveUnexpectedItems } from './slips.js';
 
@@ -215,13 +215,26 @@ describe('client.shutdown()', { concurrency: true }, () => {
   }
 });
 
-test('an idle leader stays alive on the connection that follows a restart of the server', async (t) => {
-  await using server = await startMemcached();
-  const args = [server.address, 'a leader with a wrapped store after a restart', 'leader'];
-  const leader = forkWorker(new URL('workers/script.ts', import.meta.url), args);
-  t.after(() => leader.kill());
-  assert.equal(await nextMessage(leader), 'ready');
-  await server.restart();
-  leader.send('lead');
-  assert.equal(await nextMessage(leader), 'renewed');
+describe('after a restart of the server', { concurrency: true }, () => {
+  async function start(story: string, server: OwnServer & { address: string }) {
+    const script = new URL('workers/script.ts', import.meta.url);
+    const worker = forkWorker(script, [server.address, story, 'job'], { timeout: 40_000 });
+    assert.equal(await nextMessage(worker), 'ready');
+    await server.restart();
+    worker.send('restarted');
+    return worker;
+  }
+
+  test('a new leader stays alive while it is idle', async (t) => {
+    await using server = await startMemcached();
+    const leader = await start('a leader with a wrapped store after a restart', server);
+    t.after(() => leader.kill());
+    assert.equal(await nextMessage(leader), 'renewed');
+  });
+
+  test('a script ends if its release follows the shutdown', async () => {
+    await using server = await startMemcached();
+    const script = await start('the release follows a restart and the shutdown', server);
+    assert.equal(await ended(script), 0);
+  });
 });

@@ -25,6 +25,12 @@ async function abortAndShutDown(lock: string) {
   client.shutdown();
 }
 
+/** Waits while the test restarts the server. */
+async function restart() {
+  process.send?.('ready');
+  await once(process, 'message');
+}
+
 async function leadIdly(on: LockStore, first = async () => {}) {
   subscribe('dlock:renewed', () => process.send?.('renewed'));
   const idle = async () => {
@@ -62,9 +68,14 @@ const stories: Record<string, () => Promise<void>> = {
   },
   async 'a leader with a wrapped store after a restart'() {
     await warmUp();
-    process.send?.('ready');
-    await once(process, 'message');
+    await restart();
     await leadIdly(wrapped);
+  },
+  async 'the release follows a restart and the shutdown'() {
+    const lease = await acquire(store, free);
+    await restart();
+    client.shutdown();
+    assert.equal(await lease.release(), false);
   },
 };
 await (stories[story] ?? assert.fail(`there is no story "${story}"`))();
