@@ -141,6 +141,9 @@ async function runPeriod<T>(
 ): Promise<Ended<T>> {
   const run = new PeriodRun(lease, periodLease, done);
   let isFinished = false;
+  const fail = (error: unknown): never => {
+    throw isFinished ? sayWorkWasDone(error) : error;
+  };
   try {
     const value = await runUnder(periodLease, async () => {
       // It may have been lost while this process waited for the period.
@@ -149,12 +152,10 @@ async function runPeriod<T>(
       // A body that has lost its lease may have returned early.
       isFinished = lease.held;
       return result;
-    });
+    }).catch(fail);
     const outcome = { ran: true, value } as const;
     if (await run.isRecorded()) return { outcome, stands: true };
-    await record(lease, periodLease, done).catch((error) => {
-      throw isFinished ? sayWorkWasDone(error) : error;
-    });
+    await record(lease, periodLease, done).catch(fail);
     return { outcome, stands: false };
   } finally {
     await run.giveBack();

@@ -205,6 +205,14 @@ test('once fails and frees the lock if the store renews it, but keeps refusing t
   assert.ok(next);
 });
 
+test('the error says that the work was done if the store has forgotten the lease unnoticed', async () => {
+  const forgetful = altered(store, { release: async () => false });
+  await assert.rejects(
+    once(forgetful, 'hook', 'id', () => 1),
+    { reason: 'not-ours', message: /^The work was done[^.]*\. The lease/ },
+  );
+});
+
 for (const isFinished of [true, false]) {
   test(`in an outage, the error ${isFinished ? 'says that a finished' : 'does not say that an aborted'} body has done its work`, async () => {
     const failing = altered(store, { extend: () => Promise.reject(new Error('down')) });
