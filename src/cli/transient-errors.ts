@@ -41,7 +41,8 @@ const messages = [
   /^connection .* closed$|^not connected$|Connection was killed|server conn crashed/,
   // A proxy cannot reach its server: twemproxy passes on the system's words, and Envoy and PgBouncer have their own.
   /^ERR (Connection (refused|reset)|Broken pipe|No route to host|(Host|Network) is (down|unreachable))/,
-  /\b(no upstream host|upstream failure|pgbouncer cannot connect to server|server_login_retry)\b/,
+  /\b(no upstream host|upstream failure|pgbouncer cannot connect to server)\b/,
+  /^server login has been failing(?!.*(authentication|password|does not exist))/,
   / within \d+ ms|time(d )?out/i,
 ];
 

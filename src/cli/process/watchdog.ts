@@ -91,8 +91,7 @@ export class Watchdog {
         SHELLOPTS: undefined,
         WATCHDOG_RUNTIME: process.execPath,
         WATCHDOG_PROGRAM: process.argv[1],
-        WATCHDOG_MESSAGE:
-          'dlock: the watchdog has sent SIGKILL to the command, since dlock has died',
+        WATCHDOG_MESSAGE: 'dlock: the watchdog has tried to kill the command, since dlock has died',
       },
     });
     this.#process.on('error', this.#onError);

@@ -162,8 +162,10 @@ function suspectProxy(cause: unknown): never {
   const reason = reasonOf(cause);
   const signs = /Socket closed|ECONNRESET|EPIPE|client is offline|(unknown|unsupported) command/;
   if (!signs.test(reason)) throw cause;
-  const advice = 'if the URL names a proxy, it probably lacks TIME or SCAN, so name Redis itself';
-  throw new Error(`${reason}; ${advice}`, { cause });
+  const advice =
+    'if the URL names a proxy, that probably lacks TIME or SCAN: use the address of Redis itself';
+  // The command would hide everything from the quoted arguments on.
+  throw new Error(`${reason.split(', with args')[0]}; ${advice}`, { cause });
 }
 
 /** A key of another type is the application's own. The empty string is no token either. */

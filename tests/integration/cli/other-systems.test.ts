@@ -59,7 +59,7 @@ describe('on other systems', { concurrency: true, skip: needsLinux }, () => {
     started.kill('SIGKILL');
     const { stdout, stderr } = await started;
     assert.equal(stdout, '');
-    assert.match(`${stderr}`, /the watchdog has sent SIGKILL/);
+    assert.match(`${stderr}`, /the watchdog has tried to kill/);
   });
 
   test('on Windows, a run prints nothing', async () => {

@@ -126,3 +126,11 @@ test('--wait goes on after a request that gets no answer in time', async () => {
   const attempt = tryAcquire(memberIn('silent', new MemoryStore()), 'import');
   assert.ok(isTransient(await clock.passing(attempt.catch((error) => error))));
 });
+
+test('a failed login of PgBouncer counts as an outage, unless it names a lasting cause', () => {
+  const failing = (rest: string) =>
+    new Error(`server login has been failing, ${rest} (server_login_retry)`);
+  assert.ok(isTransient(new Error('pgbouncer cannot connect to server')));
+  assert.ok(isTransient(failing('cached error: connect failed')));
+  assert.ok(!isTransient(failing('cached error: password authentication failed for user "app"')));
+});
