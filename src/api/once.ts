@@ -163,13 +163,13 @@ async function runPeriod<T>(
 }
 
 /**
- * Otherwise "failed to acquire" would read as if the body had never begun. The error stays the same object, since a
- * caller may compare it with the reason of the lease's signal.
+ * Adds a first sentence to the message, since "failed to acquire" reads as if the body had never begun. The error stays
+ * the same object, since a caller may compare it with the reason of the lease's signal.
  */
 function sayWorkWasDone(error: unknown): unknown {
   if (!(error instanceof DlockError)) return error;
   const { message, stack = '' } = error;
-  error.message = `The work was done, but could not be recorded, so it may run again. ${message}`;
+  error.message = `The work was done under ${lockNamed(error.lock)}, but could not be recorded, so it may run again. ${message}`;
   error.stack = `${stack}`.replace(message, () => error.message);
   return error;
 }

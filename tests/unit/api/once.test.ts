@@ -198,7 +198,7 @@ test('once fails and frees the lock if the store renews it, but keeps refusing t
   await clock.advance(10_000);
   const { stack, code, lock, operation } = Object(outcome);
   for (const text of [`${outcome}`, stack]) {
-    assert.match(text, /^StoreError: The work was done, but could not be recorded.*out of memory/);
+    assert.match(text, /^StoreError: The work was done under lock "import", but .*out of memory/);
   }
   assert.deepEqual([code, lock, operation], ['ERR_DLOCK_STORE', 'import', 'acquire']);
   await using next = await tryAcquire(store, 'import');
