@@ -48,8 +48,8 @@ const claims: Record<string, () => void> = {
         cell.split(' to ').map(Number),
       );
     for (const [least = NaN] of turns('dlock-js')) assert.ok(least > 0, 'a process got no turn');
-    // The README says that these stores can be less even.
-    for (const [least = NaN, most = NaN] of turns('dlock-js', /^dlock-js, (files|memcache)/)) {
+    // The README says that files can be less even.
+    for (const [least = NaN, most = NaN] of turns('dlock-js', /^dlock-js, files/)) {
       assert.ok(most - least <= 2, `${least} to ${most}`);
     }
     const [[least = NaN, most = NaN] = []] = turns('redis-semaphore ');
