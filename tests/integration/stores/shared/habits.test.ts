@@ -126,8 +126,8 @@ const between =
       .then(meanwhile)
       .finally(() => send(last));
 
-/** `fine`: every call succeeds. `warned`: each store warns once. A pattern: calls may fail with that message. */
-type Row = [habit: string, Habit, (keyof typeof clients)[], 'fine' | 'warned' | RegExp];
+/** `fine`: every call succeeds. `warned`: each store warns once. `avoided`: both. A pattern: calls may fail with that message. */
+type Row = [habit: string, Habit, (keyof typeof clients)[], 'fine' | 'warned' | 'avoided' | RegExp];
 const rolledBack = between('BEGIN', 'ROLLBACK');
 const table: Row[] = [
   ['nothing', (_, meanwhile) => meanwhile(), Object.keys(clients) as Row[2], 'fine'],
@@ -138,7 +138,7 @@ const table: Row[] = [
   ...Object.keys(slips).map(
     (slip): Row => [slip, beside(slip), ['memcache-client'], /reply to another command/],
   ),
-  ['an open transaction', rolledBack, ['pg pool'], 'fine'],
+  ['an open transaction', rolledBack, ['pg pool'], 'avoided'],
   [
     'an open transaction',
     rolledBack,
@@ -211,7 +211,7 @@ for (const [title, habit, names, expected] of table) {
           assert.equal(await call(witness.store, ours), false, 'the witness succeeds, too');
       }
       await turn();
-      assert.deepEqual(uncommitted(), []);
+      assert.equal(uncommitted().length, expected === 'avoided' ? 4 : 0);
     });
   }
 }
