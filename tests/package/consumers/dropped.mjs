@@ -4,7 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { tryAcquire } from 'dlock-js';
 import { MemoryStore } from 'dlock-js/memory';
 
-const store = new MemoryStore({ ttl: 300 });
+// If a busy machine paused this process for the ttl, the lease would expire without a warning.
+const store = new MemoryStore({ ttl: 3_000 });
 const warnings = [];
 process.on('warning', ({ code }) => warnings.push(code));
 
