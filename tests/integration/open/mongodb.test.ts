@@ -63,6 +63,14 @@ test('a replica set', { skip }, async (t) => {
       reason: 'done',
     });
   });
+
+  await t.test('recordIn warns if its session is in no transaction', async (t) => {
+    await using store = await openStore(server.url);
+    await using session = client.startSession();
+    const { mock } = t.mock.method(process, 'emitWarning', () => {});
+    await once(store, 'report', 'today', (_, run) => run.recordIn(store.transactionOf(session)));
+    assert.ok(mock.calls.some((call) => Object(call.arguments[1]).code === 'DLOCK_NO_TRANSACTION'));
+  });
 });
 
 const withLogin: Runnable = {

@@ -341,7 +341,7 @@ async function testMongodb(): Promise<void> {
       assert.equal((await results.findOne())?.results, 1);
     });
 
-    test('once: recordIn warns once if its session is missing or in no transaction', async (t) => {
+    test('once: recordIn warns of a missing session, but only once', async (t) => {
       const { mock } = t.mock.method(process, 'emitWarning', () => {});
       const warnings = () =>
         mock.calls.filter((call) => Object(call.arguments[1]).code === 'DLOCK_NO_TRANSACTION');
@@ -354,10 +354,10 @@ async function testMongodb(): Promise<void> {
           session.withTransaction(() => run.recordIn(store.transactionOf(session))),
         );
         assert.equal(warnings().length, 0);
-        assert.equal((await record('outside', session)).ran, true);
+        assert.equal((await record('without', undefined as never)).ran, true);
         assert.equal(warnings().length, 1);
       });
-      assert.equal((await record('without', undefined as never)).ran, true);
+      assert.equal((await record('again', undefined as never)).ran, true);
       assert.equal(warnings().length, 1);
     });
 
