@@ -3,7 +3,8 @@
  *
  * @module dlock-js
  */
-export { acquire, adopt, tryAcquire } from './api/acquire.js';
+export { acquire, tryAcquire } from './api/acquire.js';
+export { adopt } from './api/adopt.js';
 export { acquireAll, tryAcquireAll } from './api/all.js';
 export { lead } from './api/lead.js';
 export { locked, type Outcome } from './api/locked.js';

@@ -15,7 +15,7 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../lease/options.js';
-import { storeError } from '../lease/request.js';
+import { storeError } from '../lease/store-errors.js';
 import type { LockStore } from '../store.js';
 import { acquireOrWait, timedOut } from './acquire.js';
 

@@ -5,7 +5,8 @@ import type { Attempt } from '../store.js';
 import { withdrawn } from './admission.js';
 import { HeldLease } from './lease.js';
 import type { ResolvedOptions } from './options.js';
-import { type Lock, LockRequest, storeError } from './request.js';
+import { type Lock, LockRequest } from './request.js';
+import { storeError } from './store-errors.js';
 import { newToken } from './token.js';
 
 /** The store says that somebody else holds the lock. */

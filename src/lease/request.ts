@@ -4,17 +4,16 @@
  */
 import { onAbort } from '../base/abort.js';
 import { clock, idlePause, type Moment, now } from '../base/clock.js';
-import { type Operation, reasonOf, StoreError } from '../base/errors.js';
-import { publish, type Subject } from '../base/events.js';
-import { giveBack, PendingExtensions, PendingRequests } from '../base/give-back.js';
-import { withoutTokens } from '../base/hidden-tokens.js';
-import { lockNamed, partsOf } from '../base/names.js';
+import type { Operation } from '../base/errors.js';
+import { giveBack } from '../base/give-back.js';
+import { PendingExtensions, PendingRequests } from '../base/pending.js';
 import { TimeLimit } from '../base/time-limit.js';
 import type { Attempt, LeaseOwner, LockStore } from '../store.js';
 import { type Caller, type Kind, NotSent, whenAdmitted, withdrawn } from './admission.js';
 import { inBackground } from './background.js';
 import { throttleRelease } from './release-line.js';
 import { shareTry } from './shared-tries.js';
+import { noAnswer, storeError } from './store-errors.js';
 
 /** A lock of a store. */
 export interface Lock {
@@ -253,37 +252,4 @@ function expected<T>(decision: T, answer: unknown, isWhole = true): T {
   // A fence may be a bigint, which JSON cannot show.
   const shown = JSON.stringify(answer, (_, part) => (typeof part === 'bigint' ? `${part}n` : part));
   throw new TypeError(`unexpected answer ${shown}`);
-}
-
-export function noAnswer(store: LockStore, timeout: number): Error {
-  const known = obstacleOf(store);
-  return new Error(`no answer within ${Math.ceil(timeout)} ms${known ? `; ${known}` : ''}`);
-}
-
-/**
- * The store's explanation, if it has one. If its getters throw, the caller must still hear that there was no answer.
- */
-function obstacleOf(store: LockStore): string | undefined {
-  try {
-    const { connected, obstacle } = store;
-    if (connected !== false) return obstacle;
-    return `the client is not connected${obstacle ? `; ${obstacle}` : ''}`;
-  } catch {
-    return undefined;
-  }
-}
-
-/** The error for a failed request. Also publishes it as an event. */
-export function storeError(subject: Subject, operation: Operation, cause: unknown): StoreError {
-  // The search for tokens is too costly for an overload, in which most requests are not sent.
-  const reason = cause instanceof NotSent ? cause : withoutTokens(cause, subject.token);
-  const error = storeErrorOf(subject.name, operation, reason);
-  publish('store-error', subject, () => ({ operation, error }));
-  return error;
-}
-
-/** The error for a failed request. */
-export function storeErrorOf(name: string, operation: Operation, cause: unknown): StoreError {
-  const message = `The store failed to ${operation} ${lockNamed(name)}: ${reasonOf(cause)}`;
-  return new StoreError(message, { cause, lock: partsOf(name).lock, operation });
 }

@@ -2,7 +2,8 @@
 import { onAbort } from '../base/abort.js';
 import type { StoreError } from '../base/errors.js';
 import { periodLock } from '../base/names.js';
-import { LockRequest, storeErrorOf } from '../lease/request.js';
+import { LockRequest } from '../lease/request.js';
+import { storeErrorOf } from '../lease/store-errors.js';
 import { newToken } from '../lease/token.js';
 import type { LockStore } from '../store.js';
 import { sleepUnlessAborted } from '../waiting/sleep.js';

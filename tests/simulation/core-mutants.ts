@@ -94,13 +94,13 @@ export const coreMutants: readonly Mutant[] = [
   },
   {
     name: 'a request in flight is assumed to arrive within the timeout',
-    file: 'base/give-back.ts',
+    file: 'base/pending.ts',
     text: 'this.#underWay += 1;',
     replacement: 'this.#end = clock.monotonic() + this.#timeout;',
   },
   {
     name: 'a failed request is assumed to have no effect',
-    file: 'base/give-back.ts',
+    file: 'base/pending.ts',
     text: 'this.#settle(this.#timeout);',
     replacement: 'this.#settle(0);',
   },
@@ -251,7 +251,7 @@ export const coreMutants: readonly Mutant[] = [
   },
   {
     name: 'an adopted lease ignores extensions from before the handover that may still arrive',
-    file: 'api/acquire.ts',
+    file: 'api/adopt.ts',
     text: 'extensionsOf.get(token) ?? new PendingExtensions()',
     replacement: 'new PendingExtensions()',
   },

@@ -119,7 +119,7 @@ export const quorumMutants: readonly Mutant[] = [
   },
   {
     name: 'a failed request is assumed to have no effect',
-    file: 'base/give-back.ts',
+    file: 'base/pending.ts',
     text: 'this.#settle(this.#timeout);',
     replacement: 'this.#settle(0);',
   },

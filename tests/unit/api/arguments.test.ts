@@ -1,7 +1,8 @@
 /** Invalid options, names and bodies are rejected before any request, with a helpful message. */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
-import { acquire, adopt, tryAcquire } from '../../../src/api/acquire.js';
+import { acquire, tryAcquire } from '../../../src/api/acquire.js';
+import { adopt } from '../../../src/api/adopt.js';
 import { acquireAll } from '../../../src/api/all.js';
 import { lead } from '../../../src/api/lead.js';
 import { locked } from '../../../src/api/locked.js';

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { beforeEach, describe, test } from 'node:test';
-import { acquire, adopt, tryAcquire } from '../../../src/api/acquire.js';
+import { acquire, tryAcquire } from '../../../src/api/acquire.js';
+import { adopt } from '../../../src/api/adopt.js';
 import { once } from '../../../src/api/once.js';
 import { AcquireTimeoutError, StoreError } from '../../../src/base/errors.js';
 import type { DlockEvents } from '../../../src/base/events.js';

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
-import { adopt, tryAcquire } from '../../../src/api/acquire.js';
+import { tryAcquire } from '../../../src/api/acquire.js';
+import { adopt } from '../../../src/api/adopt.js';
 import { pause } from '../../../src/base/clock.js';
 import { LeaseLostError, StoreError } from '../../../src/base/errors.js';
 import type { Lease } from '../../../src/lease/lease.js';

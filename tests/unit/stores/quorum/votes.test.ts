@@ -1,7 +1,8 @@
 /** A quorum takes lost votes again while a lease is extended, and leaves none behind. */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
-import { adopt, tryAcquire } from '../../../../src/api/acquire.js';
+import { tryAcquire } from '../../../../src/api/acquire.js';
+import { adopt } from '../../../../src/api/adopt.js';
 import { pause } from '../../../../src/base/clock.js';
 import { doneToken } from '../../../../src/base/names.js';
 import type { LockStore } from '../../../../src/store.js';

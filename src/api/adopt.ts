@@ -1,0 +1,69 @@
+/** `adopt`: continues a lease that another process has handed over. */
+import { clock, now } from '../base/clock.js';
+import type { WithDurations } from '../base/duration.js';
+import { PendingExtensions } from '../base/pending.js';
+import { granted, tooLate } from '../lease/attempt.js';
+import type { Lease } from '../lease/lease.js';
+import { adoptOptions, type LeaseOptions, resolveOptions } from '../lease/options.js';
+import { ownerOf } from '../lease/owner.js';
+import { LockRequest } from '../lease/request.js';
+import { deadlineOf } from '../lease/state.js';
+import { storeError } from '../lease/store-errors.js';
+import { type LeaseTicket, readTicket } from '../lease/ticket.js';
+import type { LockStore } from '../store.js';
+
+/**
+ * Takes over a lease that another process has handed over, if the store says that it is still held.
+ *
+ * @param ticket what `handOver` returned. Only one process may adopt it.
+ * @param options `ttl` is at most that of the ticket, since a renewal by the last holder may still arrive, and reset
+ * the ttl to that. `maxHold` counts from the adoption, and that of the last holder no longer applies.
+ * @returns the lease, or null if it has expired or was released.
+ * @throws {@link StoreError} the store did not answer in time, or not at all. Try the ticket again, or let the lock
+ * expire.
+ * @throws TypeError or RangeError for an invalid ticket or invalid options, before any request.
+ */
+export async function adopt(
+  store: LockStore,
+  ticket: LeaseTicket,
+  options?: WithDurations<Omit<LeaseOptions, 'limit'>>,
+): Promise<Lease | null> {
+  const { name, token, ttl, fence, limit = 1 } = readTicket(ticket);
+  const given = { ...options, ttl: options?.ttl ?? ttl };
+  const asked = resolveOptions(store, name, given, adoptOptions);
+  const resolved = { ...asked, ttl: Math.min(asked.ttl, ttl), limit };
+  const { timeout, signal } = resolved;
+  signal?.throwIfAborted();
+  const start = now();
+  const request = new LockRequest({ store, name }, token, resolved);
+  request.fence = fence;
+  // At once, or the store would still show the last holder. But an earlier try may have failed because of it.
+  const owner = extensionsOf.has(token) ? undefined : ownerOf(store, 0);
+  const extensions = earlierExtensions(token);
+  request.extensions = extensions;
+  // Renewals by the last holder may still arrive, too.
+  extensions.add(ttl, { end: clock.monotonic() + timeout });
+  request.life = extensions.certainLife(resolved.ttl);
+  const ours = await request.extend(resolved.ttl, timeout, signal, owner);
+  if (!ours) return null;
+  if (deadlineOf(start, request.life) > now()) return granted(request, start, resolved);
+  throw storeError(request, 'extend', tooLate(request.life));
+}
+
+/** The extensions of each ticket that may still arrive, by its token. */
+const extensionsOf = new Map<string, PendingExtensions>();
+/** Each adoption adds one ticket, and looks at the next few to forget those that are over. */
+let sweep: Iterator<[string, PendingExtensions], undefined> | undefined;
+
+/** Extensions by failed attempts to adopt the ticket may still arrive, and shorten the ttl of a later attempt. */
+function earlierExtensions(token: string): PendingExtensions {
+  for (let step = 0; step < 4; step++) {
+    sweep ??= extensionsOf.entries();
+    const [each, extensions] = sweep.next().value ?? [];
+    if (!each) sweep = undefined;
+    else if (extensions?.areOver) extensionsOf.delete(each);
+  }
+  const extensions = extensionsOf.get(token) ?? new PendingExtensions();
+  extensionsOf.set(token, extensions);
+  return extensions;
+}

@@ -1,0 +1,97 @@
+/** Tracks the requests that a store may still carry out, although they have failed, timed out or been aborted. */
+import { clock, idlePause } from './clock.js';
+
+/**
+ * Requests that may still take effect. A request in flight may be carried out at any time, since a client may queue it
+ * (while it is offline, for instance). A request that has failed is carried out within `timeout`, or never.
+ */
+export class PendingRequests {
+  readonly #timeout: number;
+  #underWay = 0;
+  /** Callbacks for when none is in flight. */
+  #onSettled: (() => void)[] | undefined;
+  #hasFailed = false;
+  #end = -Infinity;
+
+  constructor(timeout: number) {
+    this.#timeout = timeout;
+  }
+
+  add(request: Promise<unknown>): this {
+    this.#underWay += 1;
+    request.then(
+      () => this.#settle(0),
+      () => {
+        this.#hasFailed = true;
+        this.#settle(this.#timeout);
+      },
+    );
+    return this;
+  }
+
+  /**
+   * Whether every request was answered, so that the last answer still holds. After a failure it may not: the failed
+   * request may have been carried out after the store sent that answer.
+   */
+  get isAnswered(): boolean {
+    return this.#underWay === 0 && !this.#hasFailed;
+  }
+
+  /** From when on none can take effect, by the monotonic clock. Infinity while one is in flight. */
+  get end(): number {
+    return this.#underWay > 0 ? Infinity : this.#end;
+  }
+
+  get isOver(): boolean {
+    return this.isAnswered || clock.monotonic() >= this.end;
+  }
+
+  /** Resolves once none is in flight. */
+  async settled(): Promise<void> {
+    if (this.#underWay === 0) return;
+    this.#onSettled ??= [];
+    const waiting = this.#onSettled;
+    await new Promise<void>((resolve) => waiting.push(resolve));
+  }
+
+  /** Resolves once none can take effect any more. */
+  async over(): Promise<void> {
+    while (!this.isOver) {
+      await this.settled();
+      if (this.end < Infinity) await idlePause(this.end - clock.monotonic());
+    }
+  }
+
+  #settle(ms: number): void {
+    this.#underWay -= 1;
+    this.#end = Math.max(this.#end, clock.monotonic() + ms);
+    if (this.#underWay > 0 || !this.#onSettled) return;
+    for (const settled of this.#onSettled.splice(0)) settled();
+  }
+}
+
+/** Extensions that may still take effect: until its `end`, each may set the remaining time to live to its own ttl. */
+export class PendingExtensions {
+  /** Undefined for most leases. */
+  #all: { readonly ttl: number; readonly request: { readonly end: number } }[] | undefined;
+
+  get areOver(): boolean {
+    return this.certainLife(Infinity) === Infinity;
+  }
+
+  add(ttl: number, request: { readonly end: number }): void {
+    // It replaces those with the same ttl that end no later. The end of a request in flight is not known yet.
+    const others = this.#all?.filter(
+      (each) => each.ttl !== ttl || request.end === Infinity || each.request.end > request.end,
+    );
+    this.#all = [...(others ?? []), { ttl, request }];
+  }
+
+  /**
+   * The time to live that is certain if the lease is now extended to `ttl`: a shorter extension may arrive after it.
+   */
+  certainLife(ttl: number): number {
+    this.#all = this.#all?.filter(({ request }) => clock.monotonic() < request.end);
+    return Math.min(ttl, ...(this.#all ?? []).map((extension) => extension.ttl));
+  }
+}

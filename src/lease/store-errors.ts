@@ -1,0 +1,39 @@
+import { type Operation, reasonOf, StoreError } from '../base/errors.js';
+import { publish, type Subject } from '../base/events.js';
+import { withoutTokens } from '../base/hidden-tokens.js';
+import { lockNamed, partsOf } from '../base/names.js';
+import type { LockStore } from '../store.js';
+import { NotSent } from './admission.js';
+
+export function noAnswer(store: LockStore, timeout: number): Error {
+  const known = obstacleOf(store);
+  return new Error(`no answer within ${Math.ceil(timeout)} ms${known ? `; ${known}` : ''}`);
+}
+
+/**
+ * The store's explanation, if it has one. If its getters throw, the caller must still hear that there was no answer.
+ */
+function obstacleOf(store: LockStore): string | undefined {
+  try {
+    const { connected, obstacle } = store;
+    if (connected !== false) return obstacle;
+    return `the client is not connected${obstacle ? `; ${obstacle}` : ''}`;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The error for a failed request. Also publishes it as an event. */
+export function storeError(subject: Subject, operation: Operation, cause: unknown): StoreError {
+  // The search for tokens is too costly for an overload, in which most requests are not sent.
+  const reason = cause instanceof NotSent ? cause : withoutTokens(cause, subject.token);
+  const error = storeErrorOf(subject.name, operation, reason);
+  publish('store-error', subject, () => ({ operation, error }));
+  return error;
+}
+
+/** The error for a failed request. */
+export function storeErrorOf(name: string, operation: Operation, cause: unknown): StoreError {
+  const message = `The store failed to ${operation} ${lockNamed(name)}: ${reasonOf(cause)}`;
+  return new StoreError(message, { cause, lock: partsOf(name).lock, operation });
+}
