@@ -2,6 +2,7 @@
 
 import { readTime } from '../base/arguments.js';
 import { clock, pause } from '../base/clock.js';
+import { defaults } from '../base/defaults.js';
 import type { WithDurations } from '../base/duration.js';
 import { DlockError, LeaseLostError, StoreError } from '../base/errors.js';
 import { doneToken, lockNamed, periodLock } from '../base/names.js';
@@ -80,7 +81,7 @@ export async function once<T>(
   checkPeriod(name, period);
   checkBody(name, body);
   const terms = resolveOptions(store, name, options, onceOptions);
-  const { retain: retention = 24 * 3_600_000 } = options;
+  const { retain: retention = defaults.retain } = options;
   checkRecording(name, store, body);
   const retain = readTime(lockNamed(name), 'retain', retention, 1, store.maxTtl);
   const warning = periodWarning(period, options.retain === undefined ? undefined : retain);

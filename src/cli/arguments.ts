@@ -1,4 +1,6 @@
 /** Reads dlock's arguments, and the URL of the store from the environment. */
+
+import { defaults } from '../base/defaults.js';
 import { durationWarning, isForever, parseDuration } from '../base/duration.js';
 import { periodWarning } from '../base/periods.js';
 import { shown } from '../base/shown.js';
@@ -87,7 +89,7 @@ export function readArguments(
     maxHold,
     limit,
     period: once,
-    retain: retain ?? 24 * 3_600_000,
+    retain: retain ?? defaults.retain,
     conflictExitCode: readExitCode(values['conflict-exit-code']),
     grace: readDuration('--grace', values.grace),
     warnings: [

@@ -1,5 +1,6 @@
 /** dlock's options, and the settings that all of its uses share. */
 import { parseArgs } from 'node:util';
+import { defaults } from '../base/defaults.js';
 import { meantOption } from '../base/guesses.js';
 import { UsageError } from '../open/errors.js';
 
@@ -18,7 +19,7 @@ export interface StoreSettings {
 const options = {
   store: { type: 'string' },
   prefix: { type: 'string' },
-  ttl: { type: 'string', default: '30s' },
+  ttl: { type: 'string', default: `${defaults.ttl}ms` },
   wait: { type: 'string', default: '0' },
   'min-hold': { type: 'string', default: '0' },
   'max-hold': { type: 'string' },

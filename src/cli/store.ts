@@ -1,4 +1,6 @@
 /** Opens the store that the user named, or the default one. */
+
+import { defaults } from '../base/defaults.js';
 import { shown } from '../base/shown.js';
 import { within } from '../base/time-limit.js';
 import type { StoreTarget } from '../open/backend.js';
@@ -10,7 +12,6 @@ import { loadStore, prefixOf } from '../open/load.js';
 import type { ManagedStore } from '../open/managed-store.js';
 import type { OpenStoreOptions } from '../open/options.js';
 import { targetsOf } from '../open/store-url.js';
-import { defaults } from '../stores/shared/options.js';
 import type { StoreSettings } from './flags.js';
 import { userDirectory } from './home.js';
 

@@ -12,6 +12,7 @@ import {
   requirements,
 } from '../base/arguments.js';
 import { longestTimer } from '../base/clock.js';
+import { defaults } from '../base/defaults.js';
 import { type Duration, isForever, type WithDurations } from '../base/duration.js';
 import { checkLength, checkName, lockNamed } from '../base/names.js';
 import { shown } from '../base/shown.js';
@@ -101,9 +102,6 @@ export const leaseOptions = [...adoptOptions, 'limit'] as const;
 export const acquireOptions = [...leaseOptions, 'wait'] as const;
 export const onceOptions = [...adoptOptions, 'wait', 'retain'] as const;
 export const leadOptions = adoptOptions;
-
-/** For stores that specify none, in milliseconds. */
-const defaults = { ttl: 30_000, timeout: 5_000 };
 
 /**
  * Checks the arguments of a function that takes a lock, and applies the defaults.

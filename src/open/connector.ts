@@ -14,6 +14,7 @@
 import { Alarm } from '../base/alarm.js';
 import { clock, pause } from '../base/clock.js';
 import { outsideCallers } from '../base/context.js';
+import { defaults } from '../base/defaults.js';
 import { reasonOf } from '../base/errors.js';
 import { growingPauses } from '../base/pauses.js';
 import { within } from '../base/time-limit.js';
@@ -68,7 +69,7 @@ export class Connector {
 
   /** @param onReplaced is called with the store over each client but the first. */
   constructor(driver: Driver, onReplaced: (store: LockStore) => void) {
-    this.timeout = driver.template.timeout ?? 5_000;
+    this.timeout = driver.template.timeout ?? defaults.timeout;
     this.#driver = driver;
     this.#timeLimit = connectTimeoutFor(this.timeout);
     this.#onReplaced = onReplaced;

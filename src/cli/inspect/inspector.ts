@@ -1,4 +1,6 @@
 /** Chooses how to read the locks of an open store. */
+
+import { defaults } from '../../base/defaults.js';
 import { within } from '../../base/time-limit.js';
 import type { LoadedStore } from '../../open/backend.js';
 import { inspectDynamo, type ScanningClient } from '../../stores/dynamodb/inspect.js';
@@ -10,11 +12,11 @@ import { inspectMysql } from '../../stores/mysql/inspect.js';
 import { inspectPostgres } from '../../stores/postgres/inspect.js';
 import { inspectQuorum } from '../../stores/quorum/inspect.js';
 import { type CommandClient, inspectRedis } from '../../stores/redis/inspect.js';
-import { defaultPrefix, type Inspector, type LockStatus } from '../../stores/shared/inspect.js';
+import type { Inspector, LockStatus } from '../../stores/shared/inspect.js';
 
 type Store = Pick<LoadedStore, 'connect'>;
 
-export async function inspectorOf(store: Store, prefix = defaultPrefix): Promise<Inspector> {
+export async function inspectorOf(store: Store, prefix = defaults.prefix): Promise<Inspector> {
   const { server } = await store.connect();
   switch (server?.kind) {
     case 'redis':

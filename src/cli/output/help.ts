@@ -1,5 +1,6 @@
 /** The output of `dlock --help` and `dlock --version`. */
 import manifest from '../../../package.json' with { type: 'json' };
+import { defaults } from '../../base/defaults.js';
 
 export const version = manifest.version;
 
@@ -34,9 +35,9 @@ Options:
                      URL,URL,URL  a quorum: the majority of several stores
                    default: DLOCK_STORE, or else a directory of the user
   --prefix TEXT    the prefix of the keys in Redis, Memcached, PostgreSQL and
-                   etcd; default: ?prefix=TEXT in the URL, or else dlock:
+                   etcd; default: ?prefix=TEXT in the URL, or else ${defaults.prefix}
   --ttl TIME       how long the lock stays taken if dlock itself dies;
-                   default: 30s
+                   default: ${defaults.ttl / 1_000}s
   --wait TIME      wait for at most TIME, or "forever", if the lock is held, or
                    if the store is down, full or does not answer; default: do
                    not wait
@@ -52,7 +53,7 @@ Options:
                    without this option
   --once PERIOD    run only if no run has succeeded for the same PERIOD: a label
                    such as 2026-11-24T05, not an interval such as 1h
-  --retain TIME    with --once: how long a period is remembered; default: 24h
+  --retain TIME    with --once: how long a period is remembered; default: ${defaults.retain / 3_600_000}h
   -E, --conflict-exit-code N
                    the exit code if another process holds the lock; default: 75
   --grace TIME     the time between SIGTERM and SIGKILL when dlock stops the

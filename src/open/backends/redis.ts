@@ -1,9 +1,9 @@
 /** Redis and Valkey: a server, a cluster, or a server that sentinels monitor. */
 import { randomUUID } from 'node:crypto';
+import { defaults } from '../../base/defaults.js';
 import { causesOf, reasonOf } from '../../base/errors.js';
 import type { LockStore } from '../../index.js';
 import type { RedisClient } from '../../stores/redis/index.js';
-import { defaults } from '../../stores/shared/options.js';
 import { type Backend, type Probe, pingByExtension } from '../backend.js';
 import { loadClient, tooOld } from '../client.js';
 import type { Scheme } from '../url.js';

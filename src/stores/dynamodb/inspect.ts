@@ -1,7 +1,8 @@
 /** Reads and breaks the locks of a `DynamoStore`, for the command. */
+
+import { defaults } from '../../base/defaults.js';
 import { inspectCas } from '../shared/cas/inspect.js';
 import { type Inspector, pageSize } from '../shared/inspect.js';
-import { defaults } from '../shared/options.js';
 import { readableId } from '../shared/readable-id.js';
 import type { DynamoClient } from './client.js';
 import { findLock, parseState } from './snapshot.js';

@@ -1,8 +1,8 @@
 /** Reads and breaks the locks of a `MongoStore`, for the command. */
 import type { Collection, Document } from 'mongodb';
+import { defaults } from '../../base/defaults.js';
 import { inspectCas } from '../shared/cas/inspect.js';
 import { type Inspector, pageSize } from '../shared/inspect.js';
-import { defaults } from '../shared/options.js';
 import { readableId } from '../shared/readable-id.js';
 import { documentOf, type LockDocument, lockIn, unchanged } from './document.js';
 import { projection, Requests } from './requests.js';

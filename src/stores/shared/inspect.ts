@@ -2,7 +2,6 @@
 import { clock } from '../../base/clock.js';
 import { isPeriodLock } from '../../base/names.js';
 import { within } from '../../base/time-limit.js';
-import { defaults } from './options.js';
 import { readOwner } from './owner.js';
 import { sha256 } from './sha256.js';
 
@@ -83,8 +82,6 @@ export function canBeLock(name: string, value: string, expires: boolean): boolea
 export function foreignKey(name: string): LockStatus {
   return { name, isForeign: true, holders: [], waiting: undefined };
 }
-
-export const defaultPrefix = defaults.prefix;
 
 /** How many locks one request reads. */
 export const pageSize = 1_000;

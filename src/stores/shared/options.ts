@@ -1,7 +1,8 @@
-/** The options that all stores share, their defaults, and the checks in the constructors. */
+/** The options that all stores share, and the checks in the constructors. */
 
 import { checkOptions, readTime, requirements } from '../../base/arguments.js';
 import { longestTimer } from '../../base/clock.js';
+import { defaults } from '../../base/defaults.js';
 import type { WithDurations } from '../../base/duration.js';
 
 export interface StoreOptions {
@@ -20,8 +21,6 @@ export interface KeyedStoreOptions extends StoreOptions {
   /** What every key of this store begins with; may be empty. Default: `dlock:`. */
   prefix?: string | undefined;
 }
-
-export const defaults = { prefix: 'dlock:', ttl: 30_000, timeout: 5_000 };
 
 /**
  * The prefixes that stores with UTF-8 keys accept. A lone surrogate has no encoding in UTF-8, so two prefixes could
@@ -52,7 +51,7 @@ export function readOptions(
   store: string,
   options: WithDurations<KeyedStoreOptions> = {},
   { maxTtl = Number.MAX_SAFE_INTEGER, prefix: prefixes, others = [] }: Limits = {},
-): typeof defaults & { owner: string | boolean } {
+): { prefix: string; ttl: number; timeout: number; owner: string | boolean } {
   const known = [...(prefixes ? ['prefix'] : []), 'ttl', 'timeout', 'owner', ...others];
   checkOptions(store, options, known);
   const { prefix = defaults.prefix, timeout = defaults.timeout, owner = true } = options;
