@@ -1,3 +1,4 @@
+/** Builds the errors for requests that failed or got no answer. */
 import { type Operation, reasonOf, StoreError } from '../base/errors.js';
 import { publish, type Subject } from '../base/events.js';
 import { withoutTokens } from '../base/hidden-tokens.js';
