@@ -11,9 +11,12 @@ export interface StoreUnderTest {
   create(): Promise<StoreFixture> | StoreFixture;
   /** The precision of a ttl in milliseconds: 1 000 if the store counts whole seconds. Default: 1. */
   step?: number;
-  /** Whether the store has fences. Default: true. */
+  /** Whether every grant has a fence. With false, no grant may have one. Default: true. */
   fence?: boolean;
-  /** Whether `watch` wakes waiting processes. Default: true. */
+  /**
+   * Whether `watch` wakes waiting processes. With true, a store without that method fails. With false, the method must
+   * be absent or reject. Default: true if the store has the method.
+   */
   watch?: boolean;
   /** Whether the store keeps a queue of waiting processes. Default: false. */
   queue?: boolean;
@@ -47,8 +50,18 @@ export interface StoreFixture {
   close?(): Promise<void> | void;
 }
 
-/** An optional feature of a store, named after its option. `limit`: sharing with a finite limit. */
-export type Feature = 'fence' | 'watch' | 'queue' | 'sharing' | 'limit' | 'persistent';
+/**
+ * An optional feature of a store. Most are named after their option. `limit` is sharing with a finite limit, and
+ * `watchMethod` is a method `watch`, even one that always rejects.
+ */
+export type Feature =
+  | 'fence'
+  | 'watch'
+  | 'watchMethod'
+  | 'queue'
+  | 'sharing'
+  | 'limit'
+  | 'persistent';
 
 /** A test that is the same for every store. */
 export interface Case {

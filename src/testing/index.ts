@@ -6,6 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
+import type { LockStore } from 'dlock-js';
 import { basics } from './cases/basics.js';
 import { connections } from './cases/connections.js';
 import { expiry } from './cases/expiry.js';
@@ -56,7 +57,7 @@ const restarting: Record<string, Case[]> = {
  * late is repeated, up to five times, with a diagnostic message. Any other failure, such as a second holder, is final.
  *
  * ```ts
- * testStore({ name: 'OwnStore', create: () => ({ store: new OwnStore() }), watch: false });
+ * testStore({ name: 'OwnStore', create: () => ({ store: new OwnStore() }) });
  * ```
  *
  * @throws TypeError if `name` or `create` is missing, or for an unknown option.
@@ -65,19 +66,12 @@ const restarting: Record<string, Case[]> = {
 export function testStore(subject: StoreUnderTest): void {
   checkSubject(subject);
   const { name, create, skip = {}, cases = 'all' } = subject;
-  const { step = 1, fence = true, watch = true } = subject;
+  const { step = 1, fence = true, watch } = subject;
   const { queue = false, sharing = false, persistent = false } = subject;
+  const features = { fence, queue, sharing, persistent };
   if (cases !== 'all' && cases !== 'essential')
     throw new RangeError(`cases is 'all' or 'essential', not ${JSON.stringify(cases)}`);
   assertKnown(Object.keys(skip));
-  const lacks: Record<Feature, string | false> = {
-    fence: !fence && 'the store has no fences',
-    watch: !watch && 'the store has no watch',
-    queue: !queue && 'the store has no queue',
-    sharing: !sharing && 'the store has no shared locks',
-    limit: sharing !== true && 'the store cannot limit the number of holders',
-    persistent: !persistent && 'the store is not declared persistent',
-  };
 
   describe(name, () => {
     let fixture: StoreFixture;
@@ -98,21 +92,22 @@ export function testStore(subject: StoreUnderTest): void {
       clearInterval(keepAlive);
       await fixture?.close?.();
     });
+    const declareCase = ({ title, run, requires = [] }: Case) => {
+      const reason = skip[title] || missingFeature(requires, { ...features, watch: watch ?? true });
+      test(title, { skip: reason ?? false, timeout: 240_000 }, async (t) => {
+        // The store does not exist yet when the cases are declared, so only a running case can look at it.
+        const options = { step, fence, watch: watch ?? Boolean(fixture.store.watch) };
+        const missing = missingFeature(requires, { ...features, ...options }, fixture.store);
+        if (missing) return t.skip(missing);
+        const runOnce = () => runCase(run, contextOf(fixture, options, title));
+        await repeatIfLate(runOnce, (error) => t.diagnostic(`Repeats the case after ${error}`));
+      });
+    };
     const declare = (chapters: Record<string, Case[]>, concurrency: number) => {
       for (const [heading, chapter] of Object.entries(chapters)) {
         const selected = chapter.filter(({ essential }) => cases === 'all' || essential);
         if (selected.length === 0) continue;
-        describe(heading, { concurrency }, () => {
-          for (const { title, run, requires = [] } of selected) {
-            const reason = skip[title] || requires.map((feature) => lacks[feature]).find(Boolean);
-            test(title, { skip: reason ?? false, timeout: 240_000 }, async (t) => {
-              const runOnce = () => runCase(run, contextOf(fixture, { step, fence, watch }, title));
-              await repeatIfLate(runOnce, (error) =>
-                t.diagnostic(`Repeats the case after ${error}`),
-              );
-            });
-          }
-        });
+        describe(heading, { concurrency }, () => selected.forEach(declareCase));
       }
     };
     test('the store has acquireShared if the option `sharing` says so, and only then', () => {
@@ -122,6 +117,26 @@ export function testStore(subject: StoreUnderTest): void {
     describe('Cases that take time', { concurrency: true }, () => declare(slow, 4));
     declare(restarting, 1);
   });
+}
+
+type FeatureOptions = Required<Pick<StoreUnderTest, Feature & keyof StoreUnderTest>>;
+
+/** The reason to skip a case, if the store lacks a feature that the case requires. */
+function missingFeature(
+  requires: readonly Feature[],
+  { fence, watch, queue, sharing, persistent }: FeatureOptions,
+  store?: LockStore,
+): string | undefined {
+  const lacks: Record<Feature, string | false> = {
+    fence: !fence && 'the store has no fences',
+    watch: !watch && 'the store has no watch',
+    watchMethod: !watch && store !== undefined && !store.watch && 'the store has no watch',
+    queue: !queue && 'the store has no queue',
+    sharing: !sharing && 'the store has no shared locks',
+    limit: sharing !== true && 'the store cannot limit the number of holders',
+    persistent: !persistent && 'the store is not declared persistent',
+  };
+  return requires.map((feature) => lacks[feature]).find((reason) => reason !== false);
 }
 
 const knownOptions = Object.keys({

@@ -5,6 +5,14 @@ import { tryAcquire } from 'dlock-js';
 import { asyncDispose } from '../../base/dispose.js';
 import { assertFree, assertTaken, type Case, thief } from '../fixture.js';
 
+/** Asserts that a grant has a fence, or has none, as the option `fence` says. */
+function assertFenceAsDeclared(fence: number | undefined, isDeclared: boolean): void {
+  const message = isDeclared
+    ? 'a grant must have a fence; if the store has no fences, pass `fence: false` to testStore'
+    : 'with `fence: false`, a grant must have no fence';
+  assert.equal(fence !== undefined, isDeclared, message);
+}
+
 export const basics: Case[] = [
   {
     title: 'a free lock is taken, and free again after the release',
@@ -96,7 +104,7 @@ export const basics: Case[] = [
       const again = await other.acquire(lock, 'a'.repeat(32), 60_000);
       assert.ok(first.granted && again.granted);
       assert.equal(again.fence, first.fence);
-      assert.equal(first.fence !== undefined, fence);
+      assertFenceAsDeclared(first.fence, fence);
       assert.equal(await store.release(lock, 'a'.repeat(32)), true);
     },
   },
@@ -136,14 +144,13 @@ export const basics: Case[] = [
       for (let round = 0; round < 10; round++) {
         const lease = await tryAcquire(round % 2 ? store : other, lock);
         assert.ok(lease);
+        assertFenceAsDeclared(lease.fence, fence);
         if (fence) {
           assert.ok(
             Number.isSafeInteger(lease.fence) && Number(lease.fence) > last,
             `${lease.fence}`,
           );
           last = Number(lease.fence);
-        } else {
-          assert.equal(lease.fence, undefined);
         }
         await lease.release();
       }

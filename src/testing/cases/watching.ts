@@ -14,9 +14,10 @@ export const watching: Case[] = [
   {
     title: 'who watches is woken by a release, and no longer once the watch is disposed of',
     essential: true,
+    requires: ['watchMethod'],
     async run(context) {
       const { store, watch, watchLock } = context;
-      if (!watch) return assert.rejects(watchLock(store));
+      if (!watch) return assert.rejects(watchLock(store), 'with `watch: false`, watch must reject');
       const releaseOnce = async () => {
         await hold(context);
         await release(context);

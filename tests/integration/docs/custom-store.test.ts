@@ -27,8 +27,12 @@ function open(): Database.Database {
 }
 
 testStore({
-  name: 'SqliteStore of the example',
-  watch: false,
+  name: 'SqliteStore of the example, without options',
+  create: () => ({ store: new SqliteStore(open()) }),
+});
+
+testStore({
+  name: 'SqliteStore of the example, with many connections and restarts',
   persistent: true,
   create: () => ({
     store: new SqliteStore(open()),

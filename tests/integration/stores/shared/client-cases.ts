@@ -18,7 +18,15 @@ export function testClient(name: string, open: Open, options: Partial<StoreUnder
     const close = async () => void (await Promise.all([one.close(), two.close()]));
     return { store: one.store, other: two.store, close };
   };
-  testStore({ name, cases: 'essential', queue: true, sharing: true, create, ...options });
+  testStore({
+    name,
+    cases: 'essential',
+    watch: true,
+    queue: true,
+    sharing: true,
+    create,
+    ...options,
+  });
 }
 
 /** Asserts that `holder` excludes `waiter`, and that its release wakes it. */
