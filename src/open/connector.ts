@@ -20,7 +20,7 @@ import { growingPauses } from '../base/pauses.js';
 import { within } from '../base/time-limit.js';
 import type { LockStore } from '../index.js';
 import { connectTimeoutFor, graceOf } from '../stores/shared/pool/connection.js';
-import { patienceFor } from '../stores/shared/pool/renewals.js';
+import { rescueDelayFor } from '../stores/shared/pool/renewals.js';
 import type { ClientContext, Connection, Driver } from './backend.js';
 import { UnusableStore } from './client.js';
 import { Health } from './health.js';
@@ -53,7 +53,7 @@ export class Connector {
   #current: Connected | undefined;
   #connecting: Promise<Connected> | undefined;
   /** How many clients are connecting. */
-  #logins = 0;
+  #pendingLogins = 0;
   /** Resolves `#connecting`, whichever client has taken over. */
   #onAdopted: ((next: Connected) => void) | undefined;
   /** What requests wait for while the current client is doubtful, and the lock that it is asked about. */
@@ -95,8 +95,8 @@ export class Connector {
    * @throws UnusableStore if no client can connect, and what the request or a ping throws.
    */
   async send<T>(lock: string, request: (store: LockStore) => Promise<T>, ttl?: number): Promise<T> {
-    const patience = ttl ? patienceFor(ttl) : Infinity;
-    const { connection, health } = this.#usable() ?? (await this.#obtainInTime(lock, patience));
+    const rescueDelay = ttl ? rescueDelayFor(ttl) : Infinity;
+    const { connection, health } = this.#usable() ?? (await this.#obtainInTime(lock, rescueDelay));
     this.#assertOpen();
     if (ttl) connection.pool?.expectRenewal(ttl);
     if (!health) return request(connection.store);
@@ -104,7 +104,7 @@ export class Connector {
       lock,
       this.timeout,
       () => request(connection.store),
-      2 * patience,
+      2 * rescueDelay,
     );
     if (!health.probe.pingNodes) this.#failure = this.#pauses = undefined;
     return answer;
@@ -161,15 +161,15 @@ export class Connector {
     return this.#current?.health?.isUsable === false ? undefined : this.#current;
   }
 
-  /** Rule 6. @param patience that of a renewal, which gives up after twice that time. */
-  #obtainInTime(lock?: string, patience = Infinity): Promise<Connected> {
+  /** Rule 6. @param rescueDelay that of a renewal, which gives up after twice that time. */
+  #obtainInTime(lock?: string, rescueDelay = Infinity): Promise<Connected> {
     const wasResting = this.isResting;
-    const limit = () => (wasResting && this.#logins < 3 ? this.#headStart : this.#timeLimit);
-    const interval = () => Math.min(limit(), patience) / 2;
-    const end = clock.monotonic() + Math.min(this.timeout, 2 * patience);
+    const limit = () => (wasResting && this.#pendingLogins < 3 ? this.#headStart : this.#timeLimit);
+    const interval = () => Math.min(limit(), rescueDelay) / 2;
+    const end = clock.monotonic() + Math.min(this.timeout, 2 * rescueDelay);
     // The more logins hang, the likelier it is that the server is stalled.
     const left = () =>
-      this.#lastClientAt + interval() * Math.max(1, this.#logins) - clock.monotonic();
+      this.#lastClientAt + interval() * Math.max(1, this.#pendingLogins) - clock.monotonic();
     const alarm = new Alarm(() => {
       if (this.#isClosing || clock.monotonic() >= end) return;
       // Requests get the error of the first client.
@@ -186,17 +186,17 @@ export class Connector {
     if (!old?.health) return this.#connect();
     const { health } = old;
     this.#check ??= this.#beginCheck(old, health, health.suspect ?? lock);
-    const { result, lock: asked } = this.#check;
+    const { result, lock: pingedLock } = this.#check;
     if (!health.probe.pingNodes) return result;
     // In a cluster, a node that has failed must not hold up the locks on other nodes.
-    const isElsewhere = lock !== asked && !health.isSilent;
+    const isElsewhere = lock !== pingedLock && !health.isSilent;
     const others = isElsewhere ? [health.probe.ping(lock).then(() => old)] : [];
     return within(this.timeout / 2, 'no answer', Promise.any([result, ...others])).catch(() => old);
   }
 
   #beginCheck(old: Connected, health: Health, lock: string) {
     const kept = health.usable().then(() => this.#current ?? old);
-    const found = outsideCallers(() => this.#search(old, health, lock));
+    const found = outsideCallers(() => this.#findWorkingClient(old, health, lock));
     const result = Promise.race([kept, found]).finally(() => {
       this.#check = undefined;
     });
@@ -208,7 +208,7 @@ export class Connector {
    * Pings the old client, and tries new ones, until one of them answers. It goes on for one `timeout` if the old client
    * may still answer, or is reconnecting: so requests outlast a quick restart of Redis.
    */
-  async #search(old: Connected, health: Health, lock: string): Promise<Connected> {
+  async #findWorkingClient(old: Connected, health: Health, lock: string): Promise<Connected> {
     const end = clock.monotonic() + this.timeout;
     let earlyPing: Promise<unknown> | undefined;
     if (health.isResting) {
@@ -218,23 +218,23 @@ export class Connector {
       );
       if (next) return next;
     }
-    let isAsked = false;
+    let isPinging = false;
     let refusal: unknown;
-    const ask = async () => {
-      isAsked = true;
+    const pingOld = async () => {
+      isPinging = true;
       refusal = await health.ping(lock, earlyPing).catch((error) => error);
       earlyPing = undefined;
-      isAsked = false;
+      isPinging = false;
     };
     for (;;) {
-      if (!isAsked) await within(graceOf(this.timeout), 'no answer', ask()).catch(() => {});
+      if (!isPinging) await within(graceOf(this.timeout), 'no answer', pingOld()).catch(() => {});
       if (health.isSound || this.#current !== old) return this.#current ?? old;
       try {
         return await this.#connect(lock);
       } catch (error) {
         if (health.isUsable) return old;
         // The error of the old client is the one that requests would have got.
-        if (!isAsked && !health.probe.isOffline?.()) throw refusal ?? error;
+        if (!isPinging && !health.probe.isOffline?.()) throw refusal ?? error;
         if (this.#isClosed || clock.monotonic() >= end) throw error;
       }
     }
@@ -274,7 +274,7 @@ export class Connector {
       reported = cause;
       this.#failure = { cause, at: clock.monotonic() };
     };
-    this.#logins++;
+    this.#pendingLogins++;
     try {
       const resting = old?.health?.isResting ? old : undefined;
       const connecting = this.#open(client, failed, lock, resting);
@@ -288,7 +288,7 @@ export class Connector {
       this.#discard(client);
       throw failure;
     } finally {
-      this.#logins--;
+      this.#pendingLogins--;
     }
   }
 

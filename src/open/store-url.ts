@@ -32,10 +32,10 @@ export function targetsOf(list: string): StoreTarget[] {
 function targetOf(text: string): StoreTarget {
   const [, name = ''] = /^([a-z+]+):/i.exec(text) ?? [];
   // A directory and `memory:` take no other parameter.
-  const [, place = text, encoded] = /^([^?]*)\?prefix=([^&#]*)$/.exec(text) ?? [];
+  const [, location = text, encoded] = /^([^?]*)\?prefix=([^&#]*)$/.exec(text) ?? [];
   const local = (target: StoreTarget) => ({ ...target, prefix: encoded && decoded(encoded) });
-  if (/^file$/i.test(name)) return local(directoryTarget(readDirectory(place)));
-  if (/^memory:(\/\/)?$/i.test(place)) return local(memoryTarget);
+  if (/^file$/i.test(name)) return local(directoryTarget(readDirectory(location)));
+  if (/^memory:(\/\/)?$/i.test(location)) return local(memoryTarget);
   const known = schemes.find(({ scheme }) => scheme.names.includes(name.toLowerCase()));
   if (!known) throw unknownScheme(text);
   const { backend, scheme } = known;

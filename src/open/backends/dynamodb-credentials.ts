@@ -16,14 +16,14 @@ const sharedFor = 2_000;
 /**
  * The SDK keeps the old credentials if the fetch fails.
  *
- * @param patience for how many milliseconds a refused request waits for the fetch, so that its repetition succeeds.
+ * @param timeLimit for how many milliseconds a refused request waits for the fetch, so that its repetition succeeds.
  */
-export function refreshAfterRefusal(client: SigningClient, patience: number): void {
+export function refreshAfterRefusal(client: SigningClient, timeLimit: number): void {
   let last: { readonly ended: Promise<unknown>; readonly at: number } | undefined;
   const refresh = () => {
     if (!last || clock.monotonic() >= last.at + sharedFor) {
       const fetched = client.config.credentials({ forceRefresh: true });
-      const ended = within(patience, 'no credentials', fetched, 'idle').catch(() => {});
+      const ended = within(timeLimit, 'no credentials', fetched, 'idle').catch(() => {});
       last = { ended, at: clock.monotonic() };
     }
     return last.ended;

@@ -23,7 +23,7 @@ const scheme: Scheme = {
 const sdk = '@aws-sdk/client-dynamodb';
 
 /** The same limit as in the SDK. */
-const mostSockets = 50;
+const maxSockets = 50;
 
 /** Sends the HTTP requests of a client. */
 interface Handler {
@@ -66,7 +66,7 @@ export const dynamodb: Backend = {
     const signed = { credentials: credentialSource.config.credentials };
     const createPinger = (requestHandler: object) =>
       createClient({ ...signed, requestHandler, maxAttempts: 1 });
-    const settings = { ...generousSizes(mostSockets), timeout, connectTimeout };
+    const settings = { ...generousSizes(maxSockets), timeout, connectTimeout };
     const pool = new Pool(() => new DynamoConnection(createPinger, table), settings);
     const client = createClient({ ...signed, requestHandler: handlerOver(pool) });
     refreshAfterRefusal(client, timeout / 4);

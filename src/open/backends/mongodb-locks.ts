@@ -39,7 +39,7 @@ export class MongoLocks implements MongoCollection, Probe {
     this.db = client.db(collection.dbName);
     this.#collection = collection;
     this.#connectTimeout = connectTimeout;
-    const place: PooledConnection = {
+    const slot: PooledConnection = {
       // Requests that have just got their places go first. Otherwise one of them would get the new connection.
       open: () => new Promise((resolve) => setImmediate(resolve)),
       ping: () => this.#hello(),
@@ -47,7 +47,7 @@ export class MongoLocks implements MongoCollection, Probe {
     };
     const available = countIdle(client);
     // It at most doubles in one step, since a login costs the server more than a request.
-    this.#pool = new Pool(() => place, {
+    this.#pool = new Pool(() => slot, {
       ...generousSizes(client.options.maxPoolSize),
       growth: 1,
       timeout,

@@ -118,11 +118,11 @@ interface Topology {
 /**
  * The driver first asks the server to end its sessions, and would wait for a silent one for a minute.
  *
- * @param patience after how many milliseconds the connections are closed anyway. The server ends idle sessions itself.
+ * @param timeLimit after how many milliseconds the connections are closed anyway. The server ends idle sessions itself.
  */
-async function close(client: MongoClient, patience: number): Promise<void> {
+async function close(client: MongoClient, timeLimit: number): Promise<void> {
   const { topology } = client as { topology?: Topology };
-  await within(patience, 'not closed', client.close()).catch(() => {
+  await within(timeLimit, 'not closed', client.close()).catch(() => {
     topology?.closeCheckedOutConnections?.();
     topology?.close({ force: true });
   });

@@ -37,7 +37,7 @@ export class NoAnswer extends Error {
 const streamPause = 1_000;
 
 /** Half of them serve the attempts in flight, and as many that have just timed out. Held leases need the others. */
-const mostConnections = 256;
+const maxConnections = 256;
 
 /** The way to one endpoint. */
 export class Transport {
@@ -51,7 +51,7 @@ export class Transport {
   constructor(origin: string, tls: EtcdTls, timeout: number) {
     this.#origin = origin;
     this.#tls = tls;
-    const settings = { ...generousSizes(mostConnections), timeout, connectTimeout: timeout };
+    const settings = { ...generousSizes(maxConnections), timeout, connectTimeout: timeout };
     this.pool = new Pool(() => new HttpConnection(origin, tls), settings, 'idle');
   }
 

@@ -162,7 +162,7 @@ export const weatherMutants: readonly WeatherMutant[] = [
   {
     name: 'a login that hangs blocks the next client',
     file: 'open/connector.ts',
-    text: 'Math.min(limit(), patience) / 2',
+    text: 'Math.min(limit(), rescueDelay) / 2',
     replacement: 'this.#timeLimit',
     store: 'redis',
     weather: 'failover',

@@ -8,7 +8,7 @@
  *
  * 1. A request gets only a connection that has answered recently. The pool pings a new connection first, and also one
  *    that was silent for a long time, or has been idle since another one got stuck or failed.
- * 2. Waiting requests get up to `usual` connections, one after the other. Only an answer under a lasting load opens
+ * 2. Waiting requests get up to `baseSize` connections, one after the other. Only an answer under a lasting load opens
  *    more than that, or several at once.
  * 3. If the server refuses a connection, the pool pauses. Requests fail only if it has no other connection.
  * 4. The pool closes a connection that has failed or stays idle, but keeps one while the process holds or waits for a
@@ -29,13 +29,13 @@ import type { PoolSettings } from './settings.js';
 import { Waiters } from './waiters.js';
 
 /** An outdated connection is replaced only at this age, in milliseconds: the next may do no better. */
-const shortestLife = 1_000;
+const minAgeToReplace = 1_000;
 
 /** For how many milliseconds a refusal also fails the attempts that were waiting in the core's line. */
-const sharedFor = 20;
+const refusalSharedFor = 20;
 
 /** By how many connections renewals may take the pool beyond its limit, while the others are silent. */
-const reserve = 2;
+const extraForRenewals = 2;
 
 /** After how many milliseconds, at most, a login gets a second one. So a job does not wait for that of `expectLock`. */
 const slowestLogin = 2_500;
@@ -50,8 +50,8 @@ export class Pool<Connection extends PooledConnection> {
   readonly #waiters = new Waiters<Member<Connection>>();
   readonly #refusals = new Refusals();
   readonly #renewals = new Renewals();
-  readonly #growth = outsideCallers(() => new Alarm(() => this.#serve()));
-  #shrinking: Alarm | undefined;
+  readonly #growthAlarm = outsideCallers(() => new Alarm(() => this.#serve()));
+  #shrinkAlarm: Alarm | undefined;
   /** How many locks the process holds or waits for, and when one last came, went or was expected, by the clock of leases. */
   #locks = 0;
   #countedAt = -Infinity;
@@ -59,7 +59,7 @@ export class Pool<Connection extends PooledConnection> {
   #isResting = false;
   /** The times are those of the monotonic clock. */
   #shrunkAt = -Infinity;
-  #askedAt = -Infinity;
+  #pingedAt = -Infinity;
   #refusesUntil = -Infinity;
   #isClosed = false;
 
@@ -71,7 +71,7 @@ export class Pool<Connection extends PooledConnection> {
   }
 
   get isConnected(): boolean {
-    return this.#count('idle', 'busy', 'asked') > 0;
+    return this.#count('idle', 'busy', 'pinging') > 0;
   }
 
   get isOffline(): boolean {
@@ -83,10 +83,10 @@ export class Pool<Connection extends PooledConnection> {
    * make the pool grow, and so few that a renewal does not wait long behind them.
    */
   get capacity(): number {
-    const { usual, most } = this.#settings;
+    const { baseSize, maxSize } = this.#settings;
     const working = this.size;
     const isRefused = clock.monotonic() < this.#refusals.nextTry(true);
-    return (isRefused && working) || Math.min(most, 2 * Math.max(usual, working));
+    return (isRefused && working) || Math.min(maxSize, 2 * Math.max(baseSize, working));
   }
 
   /** How many connections are idle or in use. */
@@ -184,8 +184,8 @@ export class Pool<Connection extends PooledConnection> {
   /** Never rejects. It takes half of `timeout` at most, since the store may have waited for its releases before. */
   close(): Promise<unknown> {
     this.#isClosed = true;
-    this.#growth.cancel();
-    this.#shrinking?.cancel();
+    this.#growthAlarm.cancel();
+    this.#shrinkAlarm?.cancel();
     this.#waiters.rejectAll(closed());
     const drop = (member: Member<Connection>) =>
       this.#drop(member, member.state === 'busy' ? 'cancel' : 'goodbye');
@@ -208,7 +208,7 @@ export class Pool<Connection extends PooledConnection> {
   }
 
   get #grace(): number {
-    return Math.min(graceOf(this.#settings.timeout), this.#renewals.patience / 2);
+    return Math.min(graceOf(this.#settings.timeout), this.#renewals.rescueDelay / 2);
   }
 
   /** Whether a request that was sent after this time is overdue. After a failover, the idle connections are dead too. */
@@ -241,7 +241,7 @@ export class Pool<Connection extends PooledConnection> {
       this.#waiters.serve(member);
     }
     if (this.#waiters.length === 0) return;
-    for (const member of this.#idle.splice(0)) void this.#ask(member);
+    for (const member of this.#idle.splice(0)) void this.#check(member);
     this.#grow();
   }
 
@@ -253,35 +253,35 @@ export class Pool<Connection extends PooledConnection> {
     const wait = () =>
       Math.min(this.#nextOpening(isUnderLoad), this.#nextRescue()) - clock.monotonic();
     while (wait() <= 0) void outsideCallers(() => this.#open());
-    if (wait() < Infinity) this.#growth.setIn(wait());
+    if (wait() < Infinity) this.#growthAlarm.setIn(wait());
   }
 
   /** When to open a further connection, by the monotonic clock. Infinity: not before something changes. */
   #nextOpening(isUnderLoad: boolean): number {
     const { since } = this.#waiters;
-    const { usual, most, growth, patience } = this.#settings;
+    const { baseSize, maxSize, growth, growthDelay } = this.#settings;
     const [working, opening] = [this.size, this.#count('opening')];
     // Connections that leave a ping, a goodbye or a cancel request unanswered must not keep new ones out.
-    if (working + opening >= (isUnderLoad ? most : usual)) return Infinity;
+    if (working + opening >= (isUnderLoad ? maxSize : baseSize)) return Infinity;
     const atOnce = isUnderLoad && !this.#refusals.last ? working * growth : 1;
     if (opening >= Math.min(atOnce, this.#waiters.length)) return Infinity;
     return Math.max(
-      working > 0 && !isUnderLoad ? since + patience : since,
-      this.#count('asked') > 0 ? this.#askedAt + this.#grace : since,
+      working > 0 && !isUnderLoad ? since + growthDelay : since,
+      this.#count('pinging') > 0 ? this.#pingedAt + this.#grace : since,
       this.#refusals.nextTry(working > 0),
     );
   }
 
   /** The same for rule 5. */
   #nextRescue(): number {
-    const { usual, most, connectTimeout } = this.#settings;
+    const { baseSize, maxSize, connectTimeout } = this.#settings;
     const [working, opening] = [this.size, this.#count('opening')];
-    const forRenewal = working < most + reserve ? this.#renewals.patience : Infinity;
+    const forRenewal = working < maxSize + extraForRenewals ? this.#renewals.rescueDelay : Infinity;
     const overdue = Math.min(connectTimeout / 2, slowestLogin);
-    const forLogin = opening === 1 && working + 1 < usual ? overdue : Infinity;
-    const patience = Math.min(forRenewal, forLogin);
-    if (patience === Infinity) return Infinity;
-    return nextRescue([...this.#members], patience, this.#refusals.last?.at);
+    const forLogin = opening === 1 && working + 1 < baseSize ? overdue : Infinity;
+    const rescueDelay = Math.min(forRenewal, forLogin);
+    if (rescueDelay === Infinity) return Infinity;
+    return nextRescue([...this.#members], rescueDelay, this.#refusals.last?.at);
   }
 
   async #open(): Promise<void> {
@@ -305,10 +305,10 @@ export class Pool<Connection extends PooledConnection> {
     }
   }
 
-  async #ask(member: Member<Connection>): Promise<void> {
-    this.#askedAt = clock.monotonic();
+  async #check(member: Member<Connection>): Promise<void> {
+    this.#pingedAt = clock.monotonic();
     try {
-      await member.ask();
+      await member.check();
     } catch {
       return this.#drop(member); // a new connection tells the requests what is wrong
     }
@@ -317,7 +317,7 @@ export class Pool<Connection extends PooledConnection> {
 
   #release(member: Member<Connection>): void {
     if (member.isClosing) return;
-    member.rest();
+    member.markIdle();
     this.#renewals.clear();
     if (this.#isSurplus(member)) {
       void this.#drop(member, 'goodbye');
@@ -325,15 +325,15 @@ export class Pool<Connection extends PooledConnection> {
     }
     this.#idle.push(member);
     this.#serve();
-    if (!this.#shrinking) this.#shrink();
+    if (!this.#shrinkAlarm) this.#shrink();
   }
 
   /** A connection may answer after a new one has taken its place. The new one stays while the old ones are silent. */
   #isSurplus({ createdAt }: Member<Connection>): boolean {
-    const { most } = this.#settings;
+    const { maxSize } = this.#settings;
     const isAlive = ({ state, since }: Member<Connection>) =>
       state === 'idle' || (state === 'busy' && since >= createdAt);
-    return this.#members.size > most && [...this.#members].filter(isAlive).length > most;
+    return this.#members.size > maxSize && [...this.#members].filter(isAlive).length > maxSize;
   }
 
   #failed(member: Member<Connection>, verdict: Verdict | 'abandoned' = 'broken'): void {
@@ -341,7 +341,7 @@ export class Pool<Connection extends PooledConnection> {
       // With a table locked, reads may succeed between the writes that fail.
       this.#waiters.answers = Math.max(0, this.#waiters.answers - 1);
       const isOld = ({ createdAt }: Member<Connection>) =>
-        verdict === 'outdated' && clock.monotonic() - createdAt >= shortestLife;
+        verdict === 'outdated' && clock.monotonic() - createdAt >= minAgeToReplace;
       for (const each of [member, ...this.#idle].filter(isOld)) void this.#drop(each, 'goodbye');
       this.#release(member);
       return;
@@ -353,17 +353,17 @@ export class Pool<Connection extends PooledConnection> {
 
   /** Closes the connections that have been idle for long, and makes sure that an alarm is set for the next one. */
   #shrink(): void {
-    const { idleTime, usual } = this.#settings;
+    const { idleTime, baseSize } = this.#settings;
     while (this.#idle[0]) {
       const present = now();
       // The last one stays for the locks of this process, and then for the last release.
       const neededAt = this.#locks > 0 ? present : this.#countedAt;
       const keptUntil = this.#idle.length === 1 ? neededAt + idleTime : -Infinity;
       // With the default ttl, each wave of renewals would come just in time to keep all connections.
-      const expiry = this.#idle[0].expiry(this.size > usual ? idleTime / 2 : idleTime);
+      const expiry = this.#idle[0].expiry(this.size > baseSize ? idleTime / 2 : idleTime);
       const left = Math.max(expiry, keptUntil) - present;
       if (left > 0) {
-        this.#shrinking ??= outsideCallers(() => this.#shrinkIn(left));
+        this.#shrinkAlarm ??= outsideCallers(() => this.#shrinkIn(left));
         return;
       }
       void this.#drop(this.#idle[0], 'goodbye');
@@ -374,7 +374,7 @@ export class Pool<Connection extends PooledConnection> {
 
   #shrinkIn(ms: number): Alarm {
     const alarm = new Alarm(() => {
-      this.#shrinking = undefined;
+      this.#shrinkAlarm = undefined;
       this.#shrink();
     });
     alarm.setIn(ms);
@@ -397,7 +397,7 @@ export class Pool<Connection extends PooledConnection> {
    */
   #refuseAll(error: unknown): void {
     const isCrowded = this.#waiters.length >= Math.max(2, this.capacity - 1);
-    if (isCrowded) this.#refusesUntil = clock.monotonic() + sharedFor;
+    if (isCrowded) this.#refusesUntil = clock.monotonic() + refusalSharedFor;
     this.#waiters.rejectAll(error);
   }
 

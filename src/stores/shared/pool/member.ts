@@ -3,8 +3,8 @@ import { clock, now } from '../../../base/clock.js';
 import { within } from '../../../base/time-limit.js';
 import { longestSilence, type PooledConnection } from './connection.js';
 
-/** `opening` lasts until the first ping is answered, and `asked` until a later one is. */
-export type State = 'opening' | 'idle' | 'busy' | 'asked' | 'closing';
+/** `opening` lasts until the first ping is answered, and `pinging` until a later one is. */
+export type State = 'opening' | 'idle' | 'busy' | 'pinging' | 'closing';
 
 /** For how many milliseconds the server may take to confirm a goodbye. */
 const goodbyeTime = 1_000;
@@ -59,8 +59,8 @@ export class Member<Connection extends PooledConnection> {
     return within(this.#connectTimeout, 'not connected', answered, 'idle');
   }
 
-  ask(): Promise<unknown> {
-    this.state = 'asked';
+  check(): Promise<unknown> {
+    this.state = 'pinging';
     return within(this.#connectTimeout, 'no answer', this.#ping(), 'idle');
   }
 
@@ -77,7 +77,7 @@ export class Member<Connection extends PooledConnection> {
   }
 
   /** The connection has answered, and is free. */
-  rest(): void {
+  markIdle(): void {
     this.state = 'idle';
     this.since = clock.monotonic();
     this.#answeredAt = now();

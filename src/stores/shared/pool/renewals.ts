@@ -7,7 +7,7 @@ import type { Member } from './member.js';
  * A renewal is due after a third of the ttl, and gives up after another third. The next try must succeed in the last
  * third, even if one login hangs. The lower limit is for `release({ after })`, which may extend by a few milliseconds.
  */
-export function patienceFor(ttl: number): number {
+export function rescueDelayFor(ttl: number): number {
   return Math.max(ttl, 300) / 6;
 }
 
@@ -18,20 +18,20 @@ export function patienceFor(ttl: number): number {
  */
 export function nextRescue(
   members: readonly Member<PooledConnection>[],
-  patience: number,
+  rescueDelay: number,
   refusedAt = -Infinity,
 ): number {
   const silent = members.filter(({ state }) => state === 'busy' || state === 'opening');
-  if (silent.length === 0) return refusedAt === -Infinity ? Infinity : refusedAt + patience;
+  if (silent.length === 0) return refusedAt === -Infinity ? Infinity : refusedAt + rescueDelay;
   const times = silent.map(({ since }) => since);
   const [first, last] = [Math.min(...times), Math.max(...times, refusedAt)];
-  const rescuers = silent.filter(({ createdAt }) => createdAt >= first + patience / 2);
+  const rescuers = silent.filter(({ createdAt }) => createdAt >= first + rescueDelay / 2);
   // Three further logins cover the rest of the ttl.
   if (silent.some(({ state }) => state === 'opening'))
-    return last + patience * (rescuers.length < 3 ? 1 : 3);
+    return last + rescueDelay * (rescuers.length < 3 ? 1 : 3);
   // A stalled server answers pings but no requests. It gets only one more connection, for the last try of a renewal.
   const isStalled = rescuers.some(({ uses }) => uses === 1);
-  return isStalled ? Infinity : Math.max(first + 2 * patience, last + patience);
+  return isStalled ? Infinity : Math.max(first + 2 * rescueDelay, last + rescueDelay);
 }
 
 /** The renewals that have begun since a pool last got an answer. */
@@ -40,8 +40,8 @@ export class Renewals {
   readonly #ends = new Map<number, number>();
 
   add(ttl: number): void {
-    const patience = patienceFor(ttl);
-    this.#ends.set(patience, clock.monotonic() + 2 * patience);
+    const rescueDelay = rescueDelayFor(ttl);
+    this.#ends.set(rescueDelay, clock.monotonic() + 2 * rescueDelay);
   }
 
   clear(): void {
@@ -49,11 +49,11 @@ export class Renewals {
   }
 
   /** That of the most urgent one. Infinity if there is none. */
-  get patience(): number {
+  get rescueDelay(): number {
     let least = Infinity;
-    for (const [patience, end] of this.#ends) {
-      if (end < clock.monotonic()) this.#ends.delete(patience);
-      else least = Math.min(least, patience);
+    for (const [rescueDelay, end] of this.#ends) {
+      if (end < clock.monotonic()) this.#ends.delete(rescueDelay);
+      else least = Math.min(least, rescueDelay);
     }
     return least;
   }

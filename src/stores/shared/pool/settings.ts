@@ -11,14 +11,14 @@ export interface PoolSettings extends PoolSizes {
 
 interface PoolSizes {
   /** How many connections waiting requests get, one after the other, even if the server answers only pings. */
-  readonly usual: number;
+  readonly baseSize: number;
   /** For how long requests keep waiting for busy connections, before they get another one of the usual number. */
-  readonly patience: number;
+  readonly growthDelay: number;
   /** After how many answers, while requests keep waiting, the pool grows beyond its usual size. */
   readonly lastingLoad: number;
   /** How many connections it then opens at once, for each that works. */
   readonly growth: number;
-  readonly most: number;
+  readonly maxSize: number;
   /** After how long an idle connection is closed. Beyond the usual number, it is half as long. */
   readonly idleTime: number;
 }
@@ -27,15 +27,22 @@ interface PoolSizes {
  * An SQL server has few connections, which the application needs too. Two serve a few jobs: one for renewals, and one
  * for everything else. Five jobs that are due together send up to 60 statements.
  */
-export function sqlSizes(most: number): PoolSizes {
-  return { usual: 2, patience: 50, lastingLoad: 100, growth: 1, most, idleTime: 10_000 };
+export function sqlSizes(maxSize: number): PoolSizes {
+  return { baseSize: 2, growthDelay: 50, lastingLoad: 100, growth: 1, maxSize, idleTime: 10_000 };
 }
 
 /**
- * Other servers take thousands of connections, so each request may have one, up to `most`, if the server answers pings.
+ * Other servers take thousands of connections, so each request may have one, up to `maxSize`, if the server answers pings.
  * Some requests hang although the server works: in MongoDB behind a transaction, and in etcd after an election. They
  * must not hold up renewals.
  */
-export function generousSizes(most: number): PoolSizes {
-  return { usual: most, patience: 0, lastingLoad: 0, growth: most, most, idleTime: 30_000 };
+export function generousSizes(maxSize: number): PoolSizes {
+  return {
+    baseSize: maxSize,
+    growthDelay: 0,
+    lastingLoad: 0,
+    growth: maxSize,
+    maxSize,
+    idleTime: 30_000,
+  };
 }

@@ -45,7 +45,7 @@ class Connection implements PooledConnection {
   destroy = () => this.log.push('destroy');
 }
 
-function poolOf(most = 10, sizes = sqlSizes(most)) {
+function poolOf(maxSize = 10, sizes = sqlSizes(maxSize)) {
   const all: Connection[] = [];
   /** What new connections meet. */
   const server: Record<'login' | 'answer', () => Promise<unknown>> = {
