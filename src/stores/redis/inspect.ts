@@ -49,7 +49,7 @@ export function inspectRedis(client: CommandClient, prefix: string): Inspector {
   /** @param key tells a cluster the node. */
   function send<Reply = string | null>(key: string | undefined, ...words: string[]) {
     const route = client.masters ? [key, false] : client.getSentinelNode ? [false] : [];
-    return client.sendCommand(...route, words).catch(suspectProxy) as Promise<Reply>;
+    return client.sendCommand(...route, words).catch(rethrowWithProxyHint) as Promise<Reply>;
   }
   const get = <Reply = string | null>(command: string, key: string, ...words: string[]) =>
     send<Reply>(key, command, key, ...words);
@@ -157,15 +157,19 @@ export function inspectRedis(client: CommandClient, prefix: string): Inspector {
   };
 }
 
-/** twemproxy closes the connection when it gets TIME or SCAN, so the next command fails, too. Other proxies answer. */
-function suspectProxy(cause: unknown): never {
-  const reason = reasonOf(cause);
-  const signs = /Socket closed|ECONNRESET|EPIPE|client is offline|(unknown|unsupported) command/;
-  if (!signs.test(reason)) throw cause;
-  const advice =
-    'if the URL names a proxy, that probably lacks TIME or SCAN: use the address of Redis itself';
-  // The command would hide everything from the quoted arguments on.
-  throw new Error(`${reason.split(', with args')[0]}; ${advice}`, { cause });
+/**
+ * Matches the clause of an error message that suggests a proxy without TIME or SCAN. twemproxy closes the connection
+ * when it gets either command, so the next command fails, too. Other proxies answer that they do not know the command.
+ */
+const proxySymptom =
+  /[^,]*(Socket closed|ECONNRESET|EPIPE|client is offline|(unknown|unsupported) command)[^,]*/;
+const proxyHint =
+  'if the URL names a proxy, use the address of Redis itself, since a proxy may not support TIME or SCAN';
+
+/** Throws the symptom and a hint if a proxy may have caused the error. Rethrows any other error unchanged. */
+function rethrowWithProxyHint(error: unknown): never {
+  const [symptom] = proxySymptom.exec(reasonOf(error)) ?? [];
+  throw symptom ? new Error(`${symptom}; ${proxyHint}`, { cause: error }) : error;
 }
 
 /** A key of another type is the application's own. The empty string is no token either. */
