@@ -24,21 +24,24 @@ export interface CommandClient {
 }
 
 /**
- * KEYS: lock, and holders or, for an exclusive holder, lock again. ARGV: the holder's token, the new token.
+ * Replaces a holder's token and keeps its expiry. Returns 1, or 0 if the token does not hold the lock or the key never
+ * expires. For an exclusive holder, the caller passes the key of the lock as `holders`, too.
  *
- * Its first write is PEXPIRE, which needs no memory. A Redis that is full refuses only the first write of a script.
+ * A Redis that is full checks only the first write of a script. So that write is PEXPIRE, which needs no memory.
  */
 const replaceScript = `
-local held, life = redis.call('GET', KEYS[1]), redis.call('PTTL', KEYS[1])
-local ends = held == '>shared' and KEYS[2] ~= KEYS[1] and redis.call('ZSCORE', KEYS[2], ARGV[1])
-if life < 0 or (held ~= ARGV[1] and not ends) then return 0 end
+local lock, holders = KEYS[1], KEYS[2]
+local token, newToken = ARGV[1], ARGV[2]
+local held, life = redis.call('GET', lock), redis.call('PTTL', lock)
+local ends = held == '>shared' and holders ~= lock and redis.call('ZSCORE', holders, token)
+if life < 0 or (held ~= token and not ends) then return 0 end
 life = string.format('%.0f', life + 1)
-redis.call('PEXPIRE', KEYS[1], life)
+redis.call('PEXPIRE', lock, life)
 if ends then
-  redis.call('ZADD', KEYS[2], ends, ARGV[2])
-  redis.call('ZREM', KEYS[2], ARGV[1])
+  redis.call('ZADD', holders, ends, newToken)
+  redis.call('ZREM', holders, token)
 else
-  redis.call('SET', KEYS[1], ARGV[2], 'PX', life)
+  redis.call('SET', lock, newToken, 'PX', life)
 end
 return 1`;
 
