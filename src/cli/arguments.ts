@@ -50,9 +50,9 @@ export function readArguments(
   const { own, rest } = split(argv);
   const parsed = parse(own, rest !== undefined);
   const { values, positionals } = parsed;
-  const isQuestion = values.help || values.version;
+  const wantsHelpOrVersion = values.help || values.version;
   // In `dlock backup pg_dump -h db`, the option is meant for the command. To exit with 0 would hide that nothing ran.
-  if (isQuestion && positionals.length === 0 && !rest?.length)
+  if (wantsHelpOrVersion && positionals.length === 0 && !rest?.length)
     return values.help ? 'help' : 'version';
   throwFirst([
     [values.json && !values.status, '--json requires --status'],
@@ -68,7 +68,7 @@ export function readArguments(
   const limit = values.shared ? Infinity : readLimit(values.limit ?? '1');
   const retain = values.retain === undefined ? undefined : readDuration('--retain', values.retain);
   throwFirst([
-    [isQuestion, '-h, --help and --version cannot be combined with a command'],
+    [wantsHelpOrVersion, '-h, --help and --version cannot be combined with a command'],
     [values.retain !== undefined && once === undefined, '--retain requires --once'],
     [values.limit !== undefined && values.shared, 'choose one of --limit and --shared'],
     [limit > 1 && once !== undefined, '--once cannot be combined with --limit or --shared'],
@@ -106,7 +106,7 @@ function readOwner(variable: string | undefined): string | undefined {
 }
 
 /** For users who guess at subcommands. Each of these words is also a valid name of a lock. */
-const subcommands = new Map([
+const subcommandHints = new Map([
   ...['status', 'list', 'ls'].map(
     (word) => [word, '; to see the locks, write dlock --status'] as const,
   ),
@@ -115,7 +115,7 @@ const subcommands = new Map([
   ),
 ]);
 /** For users of flock, whose `-n` means "do not wait". */
-const notFlock = ' (without --wait, dlock does not wait; it needs no -n for that as flock does)';
+const flockHint = ' (without --wait, dlock does not wait; it needs no -n for that as flock does)';
 /** Splits the arguments at the first `--`. `rest` is undefined without one. */
 function split(argv: string[]): { own: string[]; rest: string[] | undefined } {
   const end = argv.indexOf('--');
@@ -140,12 +140,12 @@ function readCommand(own: string[], positionals: string[], rest: string[] | unde
     const isTaken = option.startsWith('-') && !value.startsWith('-');
     const taker = isTaken ? `; ${option} took ${shown(value)} as its value` : '';
     throw new UsageError(
-      `the name of the lock is missing${taker}${option === '-n' ? notFlock : ''}`,
+      `the name of the lock is missing${taker}${option === '-n' ? flockHint : ''}`,
     );
   }
   throwFirst([
     [name === '', 'the name of the lock is empty'],
-    [rest === undefined, `${missingDashes}${subcommands.get(name) ?? ''}`],
+    [rest === undefined, `${missingDashes}${subcommandHints.get(name) ?? ''}`],
     [more.length > 0, `one name of a lock is expected before --, not ${more.length + 1} words`],
   ]);
   if (!command) throw new UsageError('the command to run is missing, after --');
@@ -165,7 +165,7 @@ function readDuration(option: string, text: string, least = 0): number {
 function readLimit(text: string): number {
   const limit = /^\d+$/.test(text) ? Number(text) : Number.NaN;
   if (limit >= 1 && Number.isSafeInteger(limit)) return limit;
-  throw new UsageError(`--limit, or -n, is a number of at least 1, not ${shown(text)}${notFlock}`);
+  throw new UsageError(`--limit, or -n, is a number of at least 1, not ${shown(text)}${flockHint}`);
 }
 
 function readExitCode(text: string): number {

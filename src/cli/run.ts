@@ -80,11 +80,11 @@ async function runWithStore(
   };
   reporter.holdersOf = holdersOf;
   const retry = new StoreRetry(settings.wait, interruption, (error) => reporter.storeAway(error));
-  const attempt = async (signal: AbortSignal) => {
+  const openAndRun = async (signal: AbortSignal) => {
     store ??= await unlessAborted(signal, named.open());
     return runUnderLocks(store, settings, { wait: retry.remaining, signal }, runCommand);
   };
-  const finished = retry.run(attempt, () => lease !== undefined);
+  const finished = retry.run(openAndRun, () => lease !== undefined);
   const outcome = unlessAborted(interruption, finished).then(
     (result) => statusOf(result, settings, reporter),
     // If the command succeeded, a failed release does not change the exit code. It is reported below.

@@ -13,16 +13,16 @@ const shortestPause = 100;
 const longestPause = 5_000;
 /** However short the wait is, the store has as many milliseconds to answer as it has without `--wait`. */
 const answerTime = 5_000;
-/** How long the attempt at the end of the wait may take, in milliseconds. */
+/** How long the task at the end of the wait may take, in milliseconds. */
 const lastAnswerTime = 1_000;
 
-type Attempt<T> = (signal: AbortSignal) => Promise<T>;
+type Task<T> = (signal: AbortSignal) => Promise<T>;
 
 export class StoreRetry {
   readonly #wait: number;
   readonly #signal: AbortSignal;
   readonly #onFailure: (error: unknown) => void;
-  /** When `--wait` is over, by the monotonic clock. It counts from the first refusal, or the first failed attempt. */
+  /** When `--wait` is over, by the monotonic clock. It counts from the first refusal, or the first failed task. */
   #end: number | undefined;
 
   /**
@@ -45,15 +45,15 @@ export class StoreRetry {
   }
 
   /**
-   * Repeats `attempt` while it fails because the store is unavailable, until the wait is over.
+   * Repeats `task` while it fails because the store is unavailable, until the wait is over.
    *
-   * @param isFinal whether the attempt must not be repeated any more, because the command has started.
+   * @param hasCommandStarted whether the task must not be repeated any more, because the command has started.
    * @throws the last failure, any other failure at once, or the reason of the signal.
    */
-  async run<T>(attempt: Attempt<T>, isFinal: () => boolean): Promise<T> {
+  async run<T>(task: Task<T>, hasCommandStarted: () => boolean): Promise<T> {
     const start = clock.monotonic();
     const pauses = growingPauses(shortestPause, longestPause);
-    let next = () => attempt(this.#signal);
+    let next = () => task(this.#signal);
     for (;;) {
       const isLast = this.remaining === 0;
       try {
@@ -62,16 +62,16 @@ export class StoreRetry {
         this.#end ??= start + this.#wait;
         const deadline = Math.max(start + answerTime, this.#end + lastAnswerTime);
         const isOver = isLast || clock.monotonic() >= deadline;
-        if (isOver || isFinal() || !isUnavailable(error)) throw error;
+        if (isOver || hasCommandStarted() || !isUnavailable(error)) throw error;
         this.#onFailure(error);
-        next = () => this.#unlessSilent(attempt, deadline, error);
+        next = () => this.#runWithDeadline(task, deadline, error);
       }
       await unlessAborted(this.#signal, pause(Math.min(pauses.next().value, this.remaining)));
     }
   }
 
-  /** Aborts the attempt with `failure`, unless the store grants or refuses a lock before the deadline. */
-  #unlessSilent<T>(attempt: Attempt<T>, deadline: number, failure: unknown): Promise<T> {
+  /** Aborts the task with `failure`, unless the store grants or refuses a lock before the deadline. */
+  #runWithDeadline<T>(task: Task<T>, deadline: number, failure: unknown): Promise<T> {
     const controller = new AbortController();
     const alarm = new Alarm(() => controller.abort(failure));
     if (deadline < Infinity) alarm.setIn(deadline - clock.monotonic());
@@ -82,7 +82,7 @@ export class StoreRetry {
       subscribe('refused', cancel),
       onAbort(this.#signal, () => controller.abort(this.#signal.reason)),
     ];
-    return attempt(controller.signal).finally(() => {
+    return task(controller.signal).finally(() => {
       for (const cleanUp of cleanUps) cleanUp();
     });
   }

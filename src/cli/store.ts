@@ -19,7 +19,7 @@ export interface NamedStore {
   /** Says where the locks are, without any password. */
   readonly description: string;
   /** The same in fewer words, with the prefix if the store has one. */
-  readonly place: string;
+  readonly location: string;
   /** The prefix that the user has named, in the URL or by `--prefix`. */
   readonly prefix: string | undefined;
   /** The passwords, to remove from messages. */
@@ -45,7 +45,7 @@ export function storeNamedBy({ store, prefix: option, owner }: StoreSettings): N
       store === undefined
         ? `no store is named; the lock is only for this machine, in ${directory}`
         : `the store is ${listOf(targets)}${prefix === undefined ? '' : under}`,
-    place: `${targets.map(({ name }) => name).join(', ')}${under}`,
+    location: `${targets.map(({ name }) => name).join(', ')}${under}`,
     prefix,
     secrets: targets.flatMap((target) => target.secrets ?? []),
     open: (options) => connect(targets, { prefix, owner, ...options }),

@@ -39,7 +39,7 @@ interface Tools {
 type Request = Inspection & { action: 'break' };
 
 /** By how many milliseconds the age of a lease may be wrong: the members of a quorum grant it at different times. */
-const ageError = 500;
+const ageTolerance = 500;
 
 /** Resolves to the exit code. */
 export async function breakLock(tools: Tools, request: Request): Promise<number> {
@@ -52,7 +52,9 @@ export async function breakLock(tools: Tools, request: Request): Promise<number>
   const named = period === undefined ? undefined : await survey.lock(periodLock(name, period));
   const lock = await survey.lock(name);
   if (lock.isForeign) return refuse(aboutForeignKey(name));
-  const holders = lock.holders.filter((each) => !named || isBroken(each) || mayRun(each, named));
+  const holders = lock.holders.filter(
+    (each) => !named || isBroken(each) || mayBeRunnerOf(each, named),
+  );
   const taken = await take(tools, name, holders);
   if (holders.length > 0 && taken.length === 0)
     return refuse(`${shown(name)} was released or has changed hands meanwhile`);
@@ -70,7 +72,7 @@ export async function breakLock(tools: Tools, request: Request): Promise<number>
   );
   const hasTaken = taken.length > 0 || periods.hasTaken;
   if (lock.holders.length === 0 && !hasTaken && !periods.isBlocked)
-    survey.notePlace('found nothing to break');
+    survey.noteWithLocation('found nothing to break');
   if (isForced && hasTaken) {
     messages.write(
       'error',
@@ -85,9 +87,9 @@ export async function breakLock(tools: Tools, request: Request): Promise<number>
  * younger than the lease on the period is another process. A store without fences knows the age of a lease only from
  * its first renewal on. The period must have been read before the lock.
  */
-function mayRun(holder: Holder, period: LockStatus): boolean {
+function mayBeRunnerOf(holder: Holder, period: LockStatus): boolean {
   if (periodStateOf(period) !== 'running') return false;
-  return period.holders.some(({ heldFor = 0 }) => heldFor <= (holder.heldFor ?? 0) + ageError);
+  return period.holders.some(({ heldFor = 0 }) => heldFor <= (holder.heldFor ?? 0) + ageTolerance);
 }
 
 /** Breaks the period that is named; or else all that are running, except that of a process that has the lock now. */
@@ -120,7 +122,7 @@ async function abandonedPeriods({ survey, messages }: Tools, name: string): Prom
   const { periods } = await survey.periods(name, undefined);
   messages.progress();
   const successors = (await survey.lock(name)).holders.filter((each) => !isBroken(each));
-  return periods.filter((period) => !successors.some((each) => mayRun(each, period)));
+  return periods.filter((period) => !successors.some((each) => mayBeRunnerOf(each, period)));
 }
 
 /** Resolves to the holders that have lost the lock by this break, or by an earlier one. */
@@ -131,7 +133,7 @@ async function take(
 ): Promise<Holder[]> {
   const taken: Holder[] = [];
   for (const holder of holders) {
-    const replace = () => inspector.replace(name, holder, tokenInPlaceOf(holder));
+    const replace = () => inspector.replace(name, holder, replacementTokenOf(holder));
     if (isBroken(holder) || (await within(answerTime, 'no answer', replace()))) taken.push(holder);
   }
   return taken;
@@ -147,14 +149,14 @@ async function conclude(
   if (taken.length === 0) return;
   // A quorum fails if it cannot tell whether the token had a majority, although it has removed the votes.
   const failures = new Map<string, unknown>();
-  for (const token of new Set(isForced ? taken.map(tokenInPlaceOf) : [])) {
+  for (const token of new Set(isForced ? taken.map(replacementTokenOf) : [])) {
     const released = within(answerTime, 'no answer', store.release(name, token));
     await released.catch((error) => failures.set(token, error));
   }
   // Read again, since a renewal may have come between the first reading and the break.
   const { holders } = await survey.lock(name);
   for (const holder of taken) {
-    const left = holders.find(({ token }) => token === tokenInPlaceOf(holder));
+    const left = holders.find(({ token }) => token === replacementTokenOf(holder));
     if (left && failures.has(left.token)) throw failures.get(left.token);
     const done = isBroken(holder)
       ? `${described(name)} was broken before`
@@ -168,7 +170,7 @@ function described(name: string): string {
   return period === undefined ? shown(lock) : `the period ${shown(period)}`;
 }
 
-function tokenInPlaceOf(holder: Holder): string {
+function replacementTokenOf(holder: Holder): string {
   if (isBroken(holder)) return holder.token;
   return holder.isShared ? `${brokenToken}-${hashOf(holder).slice(0, 16)}` : brokenToken;
 }

@@ -34,7 +34,7 @@ export async function inspect(inspection: Inspection): Promise<number> {
     muteClients();
     store = await named.open({ createTable: false });
     const inspector = await inspectorOf(store, named.prefix);
-    const survey = new Survey(inspector, named.place, printable);
+    const survey = new Survey(inspector, named.location, printable);
     let exitCode: number = exitCodes.success;
     if (inspection.action === 'status')
       await print(await status(survey, store, inspection), stdout);

@@ -25,16 +25,16 @@ export async function status(
     name === undefined
       ? { locks: await survey.locks(), periods: [], job: null }
       : await readOne(survey, store, name, period);
-  if (locks.length === 0) survey.notePlace('found no held lock');
+  if (locks.length === 0) survey.noteWithLocation('found no held lock');
   if (isJson) {
     const { isComplete: complete, notes } = survey;
     return jsonOf({ locks: locks.map(lockOf), periods, job, complete, notes });
   }
   const periodRows = periods.map((each) => [each.period, each.state, timeOf(each.expiresIn)]);
   const tables = [
-    [['LOCK', 'HOLDER', 'HELD FOR', 'EXPIRES IN', 'WAITING'], ...locks.flatMap(rowsOf)],
+    [['LOCK', 'HOLDER', 'HELD FOR', 'EXPIRES IN', 'WAITING'], ...locks.flatMap(lockRowsOf)],
     periods.length > 0 && [['PERIOD', 'STATE', 'EXPIRES IN'], ...periodRows],
-    job && [['LAST SUCCESS', 'LAST FAILURE', 'LATEST RUN', 'ATTEMPTS', 'STATE'], rowOf(job)],
+    job && [['LAST SUCCESS', 'LAST FAILURE', 'LATEST RUN', 'ATTEMPTS', 'STATE'], jobRowOf(job)],
   ];
   return tables.flatMap((rows) => (rows ? [tableOf(rows)] : [])).join('\n');
 }
@@ -56,18 +56,18 @@ async function readOne(
   if (found.latestBegun !== undefined) candidates.push(found.latestBegun);
   const job = await readJob(survey, store, name, period === undefined ? candidates : [period]);
   const isKnown = job || lock.isForeign || transactions.length > 0;
-  if (!isKnown && ![lock, ...found.periods].some(isInUse)) survey.notePlace('found nothing');
+  if (!isKnown && ![lock, ...found.periods].some(isInUse)) survey.noteWithLocation('found nothing');
   return { locks: [lock], periods, job };
 }
 
-function rowOf({ lastSuccessAgo, lastFailureAgo, run }: Job): string[] {
+function jobRowOf({ lastSuccessAgo, lastFailureAgo, run }: Job): string[] {
   const ago = (ms: number | null) => (ms === null ? '-' : `${spanOf(ms)} ago`);
   const latest = run ? [run.period, `${run.attempts}`, run.state] : ['-', '-', '-'];
   return [ago(lastSuccessAgo), ago(lastFailureAgo), ...latest];
 }
 
 /** One for each holder. */
-function rowsOf({ name, holders, waiting }: LockStatus): string[][] {
+function lockRowsOf({ name, holders, waiting }: LockStatus): string[][] {
   const waiters = `${waiting ?? '-'}`;
   if (holders.length === 0) return [[name, 'none', '-', '-', waiters]];
   return holders.map((holder) => {

@@ -15,7 +15,7 @@ import {
 } from '../../stores/shared/inspect.js';
 
 /** Where a list is cut. */
-const mostLocks = 10_000;
+const maxListed = 10_000;
 /** A transaction counts as open if it is seen twice, so many milliseconds apart. Each renewal is one, too. */
 const secondLookAfter = 500;
 
@@ -49,19 +49,19 @@ export interface Periods {
 
 export class Survey {
   readonly #inspector: Inspector;
-  readonly #place: string;
+  readonly #location: string;
   readonly #notes = new Set<string>();
   /** Why a list may lack entries. */
   readonly #gaps = new Set<string>();
   readonly #printable: (text: string) => string;
 
   /**
-   * @param place names the store and its prefix.
+   * @param location names the store and its prefix.
    * @param printable removes passwords and tokens from a text.
    */
-  constructor(inspector: Inspector, place: string, printable: (text: string) => string) {
+  constructor(inspector: Inspector, location: string, printable: (text: string) => string) {
     this.#inspector = inspector;
-    this.#place = place;
+    this.#location = location;
     this.#printable = printable;
   }
 
@@ -80,8 +80,8 @@ export class Survey {
   }
 
   /** For an empty answer: with a wrong store or prefix, every lock looks free. */
-  notePlace(finding: string): void {
-    this.note(`${finding} in ${this.#place}`);
+  noteWithLocation(finding: string): void {
+    this.note(`${finding} in ${this.#location}`);
   }
 
   lock(name: string): Promise<LockStatus> {
@@ -157,15 +157,15 @@ export class Survey {
         // A scan may find a lock twice, but two locks may also have the same inexact name.
         for (const each of page.filter(isWanted))
           found.set(each.isNameInexact ? each : each.name, each);
-        if (found.size <= mostLocks) continue;
+        if (found.size <= maxListed) continue;
         this.#gaps.add(
-          `the list is cut after ${mostLocks} entries; name a lock or a period to see any other`,
+          `the list is cut after ${maxListed} entries; name a lock or a period to see any other`,
         );
         break;
       }
     } catch (error) {
       onFailure(error);
     }
-    return [...found.values()].slice(0, mostLocks).sort((a, b) => (a.name < b.name ? -1 : 1));
+    return [...found.values()].slice(0, maxListed).sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 }

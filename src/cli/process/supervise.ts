@@ -80,7 +80,11 @@ export async function supervise(
       const drained = command.drain(status, guarded.grace(), (pids) =>
         reporter.tell('info', `keeping the lock until process ${pids.join(', ')} has ended`),
       );
-      const danger = await Promise.race([drained, untilUrged(signals, routeOf), guarded.danger]);
+      const danger = await Promise.race([
+        drained,
+        untilToldToStopAll(signals, routeOf),
+        guarded.danger,
+      ]);
       if (danger) reportDanger(danger, settings, reporter);
     }
     if (route) await stop();
@@ -123,7 +127,7 @@ function forwardSignals(
 }
 
 /** Resolves when dlock is told to end for the second time, or is told so without the rest of its group. */
-async function untilUrged(signals: Signals, routeOf: RouteOf): Promise<void> {
+async function untilToldToStopAll(signals: Signals, routeOf: RouteOf): Promise<void> {
   if (!signals.isStopped && (await routeOf(await signals.nextStop())) !== 'group') return;
   await signals.nextStop();
 }

@@ -164,15 +164,15 @@ export class ProcessTree {
     }
   }
 
-  /** Polls until all processes have ended, or until `end`. Calls `retry` before each pause. */
-  async #haveEnded(end: Moment, retry = (_running: readonly Process[]) => {}): Promise<boolean> {
+  /** Polls until all processes have ended, or until `end`. Calls `onPoll` before each pause. */
+  async #haveEnded(end: Moment, onPoll = (_running: readonly Process[]) => {}): Promise<boolean> {
     const pauses = growingPauses(5, 100);
     for (let start = now(); start < end; start = now()) {
       const running = this.#list();
       if (running.length === 0) return true;
       // If listing takes long, because the machine is busy or has many processes, poll less often.
       const ms = Math.max(pauses.next().value, 4 * (now() - start));
-      retry(running);
+      onPoll(running);
       await pause(Math.min(ms, end - now()));
     }
     return false;

@@ -46,7 +46,7 @@ end
 return 1`;
 
 /** How many keys are read to find out whether a server has only a part of all keys. */
-const probes = 64;
+const probeCount = 64;
 
 export function inspectRedis(client: CommandClient, prefix: string): Inspector {
   /** @param key tells a cluster the node. */
@@ -99,7 +99,7 @@ export function inspectRedis(client: CommandClient, prefix: string): Inspector {
     const words = scored.flat();
     const tokens = words.filter((_, index) => index % 2 === 0).map(String);
     const ends = words.filter((_, index) => index % 2 === 1).map(Number);
-    const now = time ?? timeBy(ends, life);
+    const now = time ?? inferServerTime(ends, life);
     const entries = tokens.map(async (token, index) => ({
       token,
       isShared: true,
@@ -116,7 +116,7 @@ export function inspectRedis(client: CommandClient, prefix: string): Inspector {
       get<number>('PTTL', queue),
     ]);
     const ends = kept.flatMap((place) => (place === null ? [] : Number.parseInt(place, 10)));
-    const now = time ?? timeBy(ends, life);
+    const now = time ?? inferServerTime(ends, life);
     return ends.filter((end) => end > now).length;
   }
 
@@ -125,7 +125,9 @@ export function inspectRedis(client: CommandClient, prefix: string): Inspector {
    * Unlike INFO and CLUSTER, this needs no further permission.
    */
   async function assertHasAllKeys(): Promise<void> {
-    await Promise.all(Array.from({ length: probes }, (_, index) => get('PTTL', prefix + index)));
+    await Promise.all(
+      Array.from({ length: probeCount }, (_, index) => get('PTTL', prefix + index)),
+    );
   }
 
   return {
@@ -185,6 +187,6 @@ function emptyIfNoString(error: Error): string {
  * The time of the server, by a key that expires with the last of its entries. The reader's own clock would hide
  * entries if it were ahead.
  */
-function timeBy(ends: readonly number[], life: number): number {
+function inferServerTime(ends: readonly number[], life: number): number {
   return ends.reduce((last, end) => Math.max(last, end), 0) - life;
 }
