@@ -7,6 +7,7 @@ import { shown } from '../base/shown.js';
 import { UsageError } from '../open/errors.js';
 import {
   missingDashes,
+  type Parsed,
   parse,
   readStoreSettings,
   type StoreSettings,
@@ -61,14 +62,23 @@ export function readArguments(
     [values.quiet && values.verbose, 'choose one of -q and -v'],
   ]);
   if (values.status || values.break) return readInspection(parsed, rest, environment);
-  const { name, command, commandArguments } = readCommand(own, positionals, rest);
+  return readRun(parsed, readCommand(own, positionals, rest), environment);
+}
+
+/** Reads and checks the options for running a command. */
+function readRun(
+  parsed: Parsed,
+  { name, command, commandArguments }: Pick<Settings, 'name' | 'command' | 'commandArguments'>,
+  environment: NodeJS.ProcessEnv,
+): Settings {
+  const { values } = parsed;
   const { once, also = [] } = values;
   const minHold = readDuration('--min-hold', values['min-hold']);
   const maxHold = readDuration('--max-hold', values['max-hold'] ?? 'forever', 1);
   const limit = values.shared ? Infinity : readLimit(values.limit ?? '1');
   const retain = values.retain === undefined ? undefined : readDuration('--retain', values.retain);
   throwFirst([
-    [wantsHelpOrVersion, '-h, --help and --version cannot be combined with a command'],
+    [values.help || values.version, '-h, --help and --version cannot be combined with a command'],
     [values.retain !== undefined && once === undefined, '--retain requires --once'],
     [values.limit !== undefined && values.shared, 'choose one of --limit and --shared'],
     [limit > 1 && once !== undefined, '--once cannot be combined with --limit or --shared'],

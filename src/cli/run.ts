@@ -102,23 +102,19 @@ async function runWithStore(
 
   const status = await Promise.race([commandEnded, outcome.then(() => undefined)]);
   const isPeriodDone = settings.period !== undefined && status === exitCodes.success;
-  const afterCommand = isPeriodDone ? releaseLimits.periodDone : releaseLimits.commandEnded;
-  const limit = status === undefined ? releaseLimits.notRun : afterCommand;
+  const limit = releaseLimitOf(status, isPeriodDone);
   const isReleased = await within(limit, 'not released', released).then(
     () => true,
     () => false,
   );
   const isSettled = isReleased && (await settle(settleLimit));
-  // The loss of a lease has been reported already.
-  if (!isReleased && status !== undefined && status !== exitCodes.lost) {
-    reportUnreleased(isPeriodDone, settings, reporter);
-  }
+  if (!isReleased) reportUnreleased(status, isPeriodDone, settings, reporter);
   // After a command, the outcome is still pending if the store does not answer.
   const result = await (status === undefined ? outcome : Promise.race([outcome, status]));
   // After the release, so that it cannot delay the record of the period, or the next holder.
   if (store && lease && isReleased && settings.period !== undefined) {
-    if (result === exitCodes.success) await addToHistory(store, settings.name, 'success', reporter);
-    else if (!signals.isStopped) await addToHistory(store, settings.name, 'failure', reporter);
+    const entry = historyEntryOf(result, signals);
+    if (entry) await addToHistory(store, settings.name, entry, reporter);
   }
   // This comes last, since a proxy may close the connection when it gets a read that it does not know.
   const hasRun = lease !== undefined || result === exitCodes.success;
@@ -153,7 +149,26 @@ async function statusOf(
   return conflictExitCode;
 }
 
-function reportUnreleased(isPeriodDone: boolean, { ttl }: Settings, reporter: Reporter): void {
+/** How many milliseconds dlock waits for the release. `status` is undefined if the command was not started. */
+function releaseLimitOf(status: ExitStatus | undefined, isPeriodDone: boolean): number {
+  if (status === undefined) return releaseLimits.notRun;
+  return isPeriodDone ? releaseLimits.periodDone : releaseLimits.commandEnded;
+}
+
+/** What to record for `--status`. A command that fails after dlock was told to end does not count as a failure. */
+function historyEntryOf(result: ExitStatus, signals: Signals): 'success' | 'failure' | undefined {
+  if (result === exitCodes.success) return 'success';
+  return signals.isStopped ? undefined : 'failure';
+}
+
+/** Reports that the lock stays taken, unless the command was not started or the lease was already reported as lost. */
+function reportUnreleased(
+  status: ExitStatus | undefined,
+  isPeriodDone: boolean,
+  { ttl }: Settings,
+  reporter: Reporter,
+): void {
+  if (status === undefined || status === exitCodes.lost) return;
   const reason = reporter.trouble ?? 'the store does not answer';
   const consequence = isPeriodDone ? ', and another run may repeat the period' : '';
   reporter.tell(
