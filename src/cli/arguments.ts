@@ -27,7 +27,7 @@ export interface Settings extends StoreSettings {
   readonly minHold: number;
   /** Infinity if there is no limit. */
   readonly maxHold: number;
-  /** How many may hold the lock at once. */
+  /** How many runs may hold the lock at once. */
   readonly limit: number;
   /** The period of `--once`; undefined without it. */
   readonly period: string | undefined;
@@ -37,7 +37,7 @@ export interface Settings extends StoreSettings {
   readonly conflictExitCode: number;
   /** The time between SIGTERM and SIGKILL. */
   readonly grace: number;
-  /** About arguments that are valid, but probably a mistake. */
+  /** Messages about arguments that are valid, but probably a mistake. */
   readonly warnings: readonly string[];
 }
 
@@ -109,13 +109,13 @@ function readRun(
   };
 }
 
-/** A long text is cut, not refused: a label must not keep a job from running. */
+/** Reads DLOCK_OWNER. A long label is cut rather than refused, since it must not keep a job from running. */
 function readOwner(variable: string | undefined): string | undefined {
   const owner = variable?.trim().slice(0, 100);
   return /^(off|false)$/i.test(owner ?? '') ? '' : owner;
 }
 
-/** For users who guess at subcommands. Each of these words is also a valid name of a lock. */
+/** Hints for users who guess at subcommands. Each of these words is also a valid name of a lock. */
 const subcommandHints = new Map([
   ...['status', 'list', 'ls'].map(
     (word) => [word, '; to see the locks, write dlock --status'] as const,
@@ -124,9 +124,10 @@ const subcommandHints = new Map([
     (word) => [word, '; to free a lock, write dlock --break NAME'] as const,
   ),
 ]);
-/** For users of flock, whose `-n` means "do not wait". */
+/** A hint for users of flock, whose `-n` means "do not wait". */
 const flockHint = ' (without --wait, dlock does not wait; it needs no -n for that as flock does)';
-/** Splits the arguments at the first `--`. `rest` is undefined without one. */
+
+/** Splits the arguments at the first `--`. `rest` is undefined if there is no `--`. */
 function split(argv: string[]): { own: string[]; rest: string[] | undefined } {
   const end = argv.indexOf('--');
   if (end < 0) return { own: argv, rest: undefined };
@@ -138,7 +139,7 @@ function split(argv: string[]): { own: string[]; rest: string[] | undefined } {
  * before it: `dlock -- -name -- command`.
  *
  * @param own the arguments before the first `--`.
- * @param positionals those of them that are no options.
+ * @param positionals the arguments in `own` that are neither options nor their values.
  * @param rest the arguments after the first `--`.
  */
 function readCommand(own: string[], positionals: string[], rest: string[] | undefined) {

@@ -11,7 +11,7 @@ import { UsageError } from '../open/errors.js';
 type Original = Buffer | string;
 
 /**
- * Removes invalid variables that the shell has set by itself from the environment.
+ * Checks that all arguments and variables are UTF-8. Deletes an invalid variable that shells set, such as PWD.
  *
  * @throws UsageError for any other invalid variable, and for an invalid argument.
  */
@@ -38,7 +38,7 @@ function isInvalid(original: Original): boolean {
   return typeof original === 'string' ? original.includes('\ufffd') : !isUtf8(original);
 }
 
-/** Linux: see proc(5). */
+/** The original bytes of each argument or variable of this process. Undefined without the /proc of Linux. */
 function bytesOf(file: 'cmdline' | 'environ'): Buffer[] | undefined {
   try {
     const text = readFileSync(`/proc/self/${file}`, 'latin1');

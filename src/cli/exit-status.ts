@@ -8,7 +8,7 @@ export const exitCodes = {
   internalError: 70,
   held: 75,
   lost: 76,
-  /** The code that `timeout` uses. */
+  /** `--max-hold` was over. The program `timeout` uses the same code. */
   heldTooLong: 124,
   notExecutable: 126,
   notFound: 127,

@@ -11,7 +11,7 @@ export interface StoreSettings {
   readonly store: string | undefined;
   /** The value of `--prefix`. The URL may name the prefix instead. */
   readonly prefix: string | undefined;
-  /** From DLOCK_OWNER; empty: none is recorded. Undefined for the library's default. */
+  /** The holder's label, from DLOCK_OWNER. If it is empty, no owner is recorded. Undefined for the default label. */
   readonly owner?: string | undefined;
   readonly verbosity: Verbosity;
 }
@@ -82,8 +82,8 @@ export function readStoreSettings(
 }
 
 /**
- * Removes newlines, with which a value from a file may end. Refuses quotation marks: only a shell removes those, and
- * the value may come from elsewhere.
+ * Returns the URL of the store without newlines, since a value from a file may end with one. Refuses a URL in quotation
+ * marks: a shell would have removed them, but `docker --env-file` does not.
  */
 function readStore(option: string | undefined, variable: string | undefined): string | undefined {
   const source = option === undefined ? 'the value of DLOCK_STORE' : 'the URL of --store';

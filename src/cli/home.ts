@@ -5,7 +5,7 @@ import { shown } from '../base/shown.js';
 import { UnusableStore } from '../open/client.js';
 import { listedUser } from '../open/user.js';
 
-/** Below the home directory. */
+/** The directory for locks, relative to the home directory. */
 const subdirectory = '.local/state/dlock';
 
 /**

@@ -23,7 +23,7 @@ export async function runUnderLocks(
   const options = { ttl, wait, minHold, maxHold, signal };
   if (period !== undefined) return once(store, name, period, body, { ...options, retain });
   if (also.length === 0) return locked(store, name, body, { ...options, limit });
-  // The same as `locked`, for several locks.
+  // `locked` takes only one lock, so several locks are acquired and released here.
   const leases = await acquireAll(store, [name, ...also], { ...options, limit }).catch((error) => {
     if (error instanceof AcquireTimeoutError) return undefined;
     throw error;

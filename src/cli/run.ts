@@ -24,7 +24,7 @@ import { unlessAborted } from './unless-aborted.js';
  * successful run with `--once`: if the store does not record the period, another server runs it again.
  */
 const releaseLimits = { periodDone: 5_000, commandEnded: 2_000, notRun: 500 };
-/** How long dlock then waits for the background requests of the library, in milliseconds. */
+/** How long dlock waits for the background requests of the library after the release, in milliseconds. */
 const settleLimit = 500;
 
 /**
@@ -74,7 +74,7 @@ async function runWithStore(
   };
 
   const holdersOf = async (name: string) => {
-    // A deployment may have removed the file since dlock started.
+    // The import fails if a deployment has removed the files of dlock since it started.
     const inspection = await import('./inspect/inspector.js').catch(() => undefined);
     return store && inspection ? inspection.holdersOf(store, named.prefix, name) : [];
   };
@@ -95,7 +95,7 @@ async function runWithStore(
   );
 
   const settle = async (wait?: number) => store && settled(store, { wait });
-  // The library has released the lease by then. The second call returns the store's answer to the first.
+  // When `finished` settles, the library has already called `release`. A second call returns the result of the first.
   const release = finished.catch(() => {}).then(() => lease?.release());
   // The library repeats a failed release in the background.
   const released = release.catch(() => settle());
@@ -111,12 +111,12 @@ async function runWithStore(
   if (!isReleased) reportUnreleased(status, isPeriodDone, settings, reporter);
   // After a command, the outcome is still pending if the store does not answer.
   const result = await (status === undefined ? outcome : Promise.race([outcome, status]));
-  // After the release, so that it cannot delay the record of the period, or the next holder.
+  // The history is written after the release, so that it delays neither the record of the period nor the next holder.
   if (store && lease && isReleased && settings.period !== undefined) {
     const entry = historyEntryOf(result, signals);
     if (entry) await addToHistory(store, settings.name, entry, reporter);
   }
-  // This comes last, since a proxy may close the connection when it gets a read that it does not know.
+  // The spelling is checked last, since a proxy may close the connection when it gets a read that it does not know.
   const hasRun = lease !== undefined || result === exitCodes.success;
   if (isSettled && hasRun && !signals.isStopped && settings.period !== undefined) {
     const exists = async (record: string) => (await holdersOf(record)).length > 0;

@@ -8,12 +8,12 @@ import { UnusableStore } from '../open/client.js';
 import { isTransient } from './transient-errors.js';
 import { unlessAborted } from './unless-aborted.js';
 
-/** The pauses between attempts grow from the first to the second of these, in milliseconds. */
+/** The pause before the first retry, in milliseconds. Later pauses grow up to `longestPause`. */
 const shortestPause = 100;
 const longestPause = 5_000;
-/** However short the wait is, the store has as many milliseconds to answer as it has without `--wait`. */
+/** The least time that the store gets to answer, in milliseconds. A short `--wait` does not reduce it. */
 const answerTime = 5_000;
-/** How long the task at the end of the wait may take, in milliseconds. */
+/** How long after the end of the wait the store may still answer the last retry, in milliseconds. */
 const lastAnswerTime = 1_000;
 
 type Task<T> = (signal: AbortSignal) => Promise<T>;
@@ -22,7 +22,7 @@ export class StoreRetry {
   readonly #wait: number;
   readonly #signal: AbortSignal;
   readonly #onFailure: (error: unknown) => void;
-  /** When `--wait` is over, by the monotonic clock. It counts from the first refusal, or the first failed task. */
+  /** When `--wait` is over, by the monotonic clock. It counts from the first refusal, or the first failed try. */
   #end: number | undefined;
 
   /**
@@ -47,7 +47,7 @@ export class StoreRetry {
   /**
    * Repeats `task` while it fails because the store is unavailable, until the wait is over.
    *
-   * @param hasCommandStarted whether the task must not be repeated any more, because the command has started.
+   * @param hasCommandStarted once this returns true, the task is not repeated.
    * @throws the last failure, any other failure at once, or the reason of the signal.
    */
   async run<T>(task: Task<T>, hasCommandStarted: () => boolean): Promise<T> {
@@ -70,7 +70,7 @@ export class StoreRetry {
     }
   }
 
-  /** Aborts the task with `failure`, unless the store grants or refuses a lock before the deadline. */
+  /** Runs the task, and aborts it with `failure` unless the store grants or refuses a lock before the deadline. */
   #runWithDeadline<T>(task: Task<T>, deadline: number, failure: unknown): Promise<T> {
     const controller = new AbortController();
     const alarm = new Alarm(() => controller.abort(failure));

@@ -18,7 +18,7 @@ import { userDirectory } from './home.js';
 export interface NamedStore {
   /** Says where the locks are, without any password. */
   readonly description: string;
-  /** The same in fewer words, with the prefix if the store has one. */
+  /** The name of the store, with its prefix if it has one, for use inside a sentence. It contains no password. */
   readonly location: string;
   /** The prefix that the user has named, in the URL or by `--prefix`. */
   readonly prefix: string | undefined;
@@ -59,7 +59,7 @@ function listOf(targets: readonly StoreTarget[]): string {
   return `${targets.length > 1 ? 'a majority of ' : ''}${names.join(', ')}`;
 }
 
-/** Members of a quorum connect later, so one that is down does no harm. */
+/** Loads the store and connects to it. The members of a quorum connect later, so this succeeds if a member is down. */
 async function connect(targets: StoreTarget[], options: OpenStoreOptions): Promise<ManagedStore> {
   const store = await loadStore(targets, options).catch((error) => {
     if (!(error instanceof MissingClient)) throw error;
@@ -75,7 +75,7 @@ async function connect(targets: StoreTarget[], options: OpenStoreOptions): Promi
 /** How long dlock waits for its connections to close before it exits, in milliseconds. */
 const goodbyeLimit = 250;
 
-/** MySQL and MariaDB log each connection that ends without a goodbye. Never rejects. */
+/** Closes the store, since MySQL and MariaDB log each connection that is simply dropped. Never rejects. */
 export async function sayGoodbye(store: ManagedStore | undefined): Promise<void> {
   if (store) await within(goodbyeLimit, 'not closed', store.close()).catch(() => {});
 }

@@ -1,10 +1,10 @@
 /**
- * Which errors of a store may pass by themselves. Unknown errors count as permanent: with a wrong password or a
+ * Which errors of a store may end by themselves. Unknown errors count as permanent: with a wrong password or a
  * missing table, `--wait forever` must fail rather than hang.
  */
 import { causesOf } from '../base/errors.js';
 
-/** The values of `code` or `name`. */
+/** Patterns for the `code` or the `name` of a transient error. */
 const codes = [
   // Dlock's own stores, if other processes win every compare-and-swap, or the members of a quorum are slow.
   /^ERR_DLOCK_BUSY$/,
@@ -29,7 +29,7 @@ const mongoCodes: readonly unknown[] = [
 /** The gRPC statuses DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED and UNAVAILABLE. */
 const etcdStatuses: readonly unknown[] = [4, 8, 14];
 
-/** For servers, proxies and clients whose errors have no code. */
+/** Patterns for the message of a transient error, for servers, proxies and clients whose errors have no code. */
 const messages = [
   /^(LOADING|MASTERDOWN|CLUSTERDOWN|READONLY|BUSY|TRYAGAIN|ERR max number of clients reached)\b/,
   /\b(OOM command not allowed|MISCONF|NOREPLICAS|SERVER_ERROR|WSREP has not yet prepared)\b/,

@@ -3,7 +3,7 @@
 /** The group of all locks beyond the limit. OpenTelemetry's conventions use this value for "other". */
 const other = '_OTHER';
 
-/** The most groups in a process, since each group adds a time series to every metric. */
+/** The greatest number of groups in a process, since each group adds a time series to every metric. */
 const limit = 100;
 
 const uuids = /\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b/gi;

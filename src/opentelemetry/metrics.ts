@@ -3,7 +3,7 @@ import type { Meter } from '@opentelemetry/api';
 import { type LossReason, subscribe } from 'dlock-js';
 import { outcomeOf } from './outcomes.js';
 
-/** In seconds, from a fast request to an hour. The default buckets of the SDKs are meant for milliseconds. */
+/** The bounds of the histograms' buckets, in seconds. The default buckets of the SDKs are meant for milliseconds. */
 const buckets = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 900, 3_600];
 
 const lossReasons: readonly LossReason[] = ['expired', 'not-ours', 'max-hold'];
@@ -54,7 +54,7 @@ export function recordMetrics(meter: Meter, groupOf: (name: string) => string): 
       const { outcome: given, error } = event;
       const isGivenUp = given === 'missed' && Object(error).code === 'ERR_DLOCK_RUN_GIVEN_UP';
       const counted = isGivenUp ? 'given_up' : given;
-      // The series that need an alert start at 0, too.
+      // Starts the series that need an alert at 0, so that their rates show the first such run.
       for (const outcome of new Set([counted, 'failed', 'missed', 'given_up'])) {
         runs.add(Number(outcome === counted), { ...group(event), 'dlock.run.outcome': outcome });
       }

@@ -23,7 +23,7 @@ const inspectionOptions = [
   'verbose',
 ];
 
-/** @param rest may be a name that begins with `-`. */
+/** @param rest the arguments after `--`, where the user puts a lock's name that begins with `-`. */
 export function readInspection(
   parsed: Parsed,
   rest: string[] = [],

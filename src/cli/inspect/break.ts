@@ -1,5 +1,5 @@
 /**
- * `dlock --break`: puts a token that no process has in the place of the holder's. The holder's next renewal is refused,
+ * `dlock --break`: replaces the holder's token by a token that no process has. The holder's next renewal is refused,
  * and its signal aborts. If it cannot reach the store, its lease expires first by its own clock. Either way, that
  * happens before the lock is free, since the expiry stays as it was.
  */
@@ -41,7 +41,7 @@ type Request = Inspection & { action: 'break' };
 /** By how many milliseconds the age of a lease may be wrong: the members of a quorum grant it at different times. */
 const ageTolerance = 500;
 
-/** Resolves to the exit code. */
+/** Takes the lock and its running periods from their holders. Resolves to the exit code. */
 export async function breakLock(tools: Tools, request: Request): Promise<number> {
   const { survey, messages } = tools;
   const { name, period, isForced } = request;
@@ -65,7 +65,8 @@ export async function breakLock(tools: Tools, request: Request): Promise<number>
     messages.write('error', `${spared}; to take the lock from that holder, leave out --once`);
   }
 
-  // Finding the periods may take long, so it comes second. With --force, the next holder must find them free.
+  // Finding the periods may take long, so the lock is taken first. But --force frees the lock last, since the next
+  // holder must find the periods free.
   if (!isForced) await conclude(tools, name, taken, isForced);
   const periods = await breakPeriods(tools, request, named).finally(
     () => isForced && conclude(tools, name, taken, isForced),
@@ -92,7 +93,7 @@ function mayBeRunnerOf(holder: Holder, period: LockStatus): boolean {
   return period.holders.some(({ heldFor = 0 }) => heldFor <= (holder.heldFor ?? 0) + ageTolerance);
 }
 
-/** Breaks the period that is named; or else all that are running, except that of a process that has the lock now. */
+/** Breaks the period of `--once`. Without that option, breaks all running periods that no new holder may be running. */
 async function breakPeriods(
   tools: Tools,
   { name, period, isForced }: Request,
@@ -107,7 +108,7 @@ async function breakPeriods(
     if (transactions.some((each) => each.name === name)) continue;
     const running = holders.filter((each) => !isDone(each));
     const taken = await take(tools, name, running).catch((cause) => {
-      // MongoDB does not show its transactions, and PostgreSQL not those with a savepoint.
+      // MongoDB does not show its transactions, and PostgreSQL does not show transactions with a savepoint.
       const hint = store.record ? '; an open transaction may be in the way' : '';
       throw new Error(`${described(name)} was not taken (${reasonOf(cause)})${hint}`);
     });
@@ -125,7 +126,7 @@ async function abandonedPeriods({ survey, messages }: Tools, name: string): Prom
   return periods.filter((period) => !successors.some((each) => mayBeRunnerOf(each, period)));
 }
 
-/** Resolves to the holders that have lost the lock by this break, or by an earlier one. */
+/** Replaces each holder's token. Resolves to the holders that have lost the lock by this or an earlier break. */
 async function take(
   { inspector }: Tools,
   name: string,
@@ -147,7 +148,7 @@ async function conclude(
   isForced: boolean,
 ): Promise<void> {
   if (taken.length === 0) return;
-  // A quorum fails if it cannot tell whether the token had a majority, although it has removed the votes.
+  // A quorum's release fails if it cannot tell whether the token had a majority, although it has removed the votes.
   const failures = new Map<string, unknown>();
   for (const token of new Set(isForced ? taken.map(replacementTokenOf) : [])) {
     const released = within(answerTime, 'no answer', store.release(name, token));

@@ -45,7 +45,7 @@ export async function inspectorOf(store: Store, prefix = defaults.prefix): Promi
 /** How long a run waits for a read that only serves a message, in milliseconds. */
 const lookUpTime = 1_000;
 
-/** Resolves to the holders of a lock; to none if the store does not tell them in time. Never rejects. */
+/** Resolves to the holders of a lock, or to an empty list if the store does not tell them in time. Never rejects. */
 export async function holdersOf(
   store: Store,
   prefix: string | undefined,

@@ -4,7 +4,10 @@ import type { LockStore } from '../../index.js';
 import { type Ending, historyLife, lastRecord, readAttempts } from '../../schedule/format.js';
 import { periodStateOf, type Survey } from './survey.js';
 
-/** As `--json` prints it. Times are in milliseconds; null: the store has no record, or cannot tell its age. */
+/**
+ * A job's history, as `--json` prints it. Times are in milliseconds. A field is null if the store has no such record,
+ * or cannot tell its age.
+ */
 export interface Job {
   readonly lastSuccessAgo: number | null;
   readonly lastFailureAgo: number | null;
@@ -13,16 +16,16 @@ export interface Job {
 
 interface Run {
   readonly period: string;
-  /** How many have begun. */
+  /** How often the job's body has been started for this period. */
   readonly attempts: number;
   readonly state: 'done' | 'running' | Ending | 'interrupted';
 }
 
 /**
- * Resolves to null if the store has no record of such a job.
+ * Resolves to the history of a job, or to null if the store has no record of the job.
  *
- * @param periods the first of these that has an attempt is the run. A held period may have none: an audit takes a
- * period for a moment, and a runner takes it before it records its attempt.
+ * @param periods the candidates for `run`; the first with a recorded attempt is chosen. A held period may have no
+ * attempt: an audit takes a period for a moment, and a runner takes the period before it records its attempt.
  */
 export async function readJob(
   survey: Survey,

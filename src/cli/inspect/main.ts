@@ -16,7 +16,11 @@ import { inspectorOf } from './inspector.js';
 import { status } from './status.js';
 import { Survey } from './survey.js';
 
-/** Resolves to the exit code. @throws UsageError. */
+/**
+ * Runs `--status` or `--break`, and resolves to the exit code.
+ *
+ * @throws UsageError if the URL or the options of the store are invalid.
+ */
 export async function inspect(inspection: Inspection): Promise<number> {
   const messages = new Messages(inspection.verbosity);
   let secrets: readonly string[] = [];

@@ -19,6 +19,8 @@ export function scheduledSpelling(period: string): string | undefined {
 }
 
 /**
+ * Resolves to a warning if `schedule` has begun a run for the time that `period` names, under another spelling.
+ *
  * @param hasSucceeded whether the command has just done the work of that run.
  * @param exists tells whether the store has a record. Only `schedule` records attempts, so a crontab gets no warning.
  */

@@ -66,7 +66,7 @@ function jobRowOf({ lastSuccessAgo, lastFailureAgo, run }: Job): string[] {
   return [ago(lastSuccessAgo), ago(lastFailureAgo), ...latest];
 }
 
-/** One for each holder. */
+/** The table rows of a lock: one for each holder, or a single row if it has no holder. */
 function lockRowsOf({ name, holders, waiting }: LockStatus): string[][] {
   const waiters = `${waiting ?? '-'}`;
   if (holders.length === 0) return [[name, 'none', '-', '-', waiters]];
@@ -93,7 +93,8 @@ function holderOf(holder: Holder) {
   const { token, owner, isShared, fence, heldFor, expiresIn } = holder;
   return {
     owner: owner ?? null,
-    // As in events. Another library's token may be short, and MySQL has only a hash.
+    // Shows the first 8 characters, as events do, and only of a token of Dlock's length. Another library's token may be
+    // short, and MySQL has only a hash.
     token: token.length === 32 ? token.slice(0, 8) : null,
     fence: fence ?? null,
     shared: isShared,
@@ -113,7 +114,7 @@ function wholeOf(ms: number | undefined): number | null {
   return ms === undefined ? null : Math.round(ms);
 }
 
-/** JSON itself escapes only the control characters of ASCII. */
+/** One line of JSON in printable ASCII. `JSON.stringify` alone leaves control characters beyond ASCII unescaped. */
 function jsonOf(value: object): string {
   const escaped = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return `${JSON.stringify(value).replace(/[^ -~]/g, escaped)}\n`;

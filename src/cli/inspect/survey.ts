@@ -14,9 +14,12 @@ import {
   type Transaction,
 } from '../../stores/shared/inspect.js';
 
-/** Where a list is cut. */
+/** The greatest number of entries in a list. */
 const maxListed = 10_000;
-/** A transaction counts as open if it is seen twice, so many milliseconds apart. Each renewal is one, too. */
+/**
+ * A transaction counts as open only if it is seen again after this many milliseconds, since each renewal is a short
+ * transaction, too.
+ */
 const secondLookAfter = 500;
 
 export const isBroken = ({ token }: Holder) => token.startsWith(brokenToken);
@@ -79,7 +82,7 @@ export class Survey {
     this.#notes.add(text);
   }
 
-  /** For an empty answer: with a wrong store or prefix, every lock looks free. */
+  /** Adds a note that says where dlock has looked. With a wrong store or prefix, every lock looks free. */
   noteWithLocation(finding: string): void {
     this.note(`${finding} in ${this.#location}`);
   }
@@ -123,7 +126,8 @@ export class Survey {
         missing('periods may be missing, since the store has only a hash or a part of some names');
       return !isNameInexact;
     };
-    // One scan finds both: the name of a record has null where that of a period has a quotation mark.
+    // One scan finds the periods and the records of `schedule`. Their names begin alike, up to the point where a period
+    // has a quotation mark and a record has null.
     const periods = await this.#list(periodsOf(name).slice(0, -'"'.length), isPeriod, (error) =>
       missing(`the periods cannot be listed (${reasonOf(error)})`),
     );

@@ -9,8 +9,8 @@ import { isatty } from 'node:tty';
 const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
 
 /**
- * Must be called before the command is loaded, since Node.js 24 opens stderr when `node:util` is imported. At a
- * terminal, stderr stays, since it tells the terminal's width.
+ * Replaces `process.stderr` by a stream that discards its input, except at a terminal, where dlock needs it for the
+ * width. Must be called before `main.ts` is loaded, since Node.js 24 opens stderr when `node:util` is imported.
  */
 export function hideStderr(): void {
   if (!isatty(2)) hide('stderr');

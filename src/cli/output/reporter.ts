@@ -22,7 +22,7 @@ export class Reporter {
   #trouble: string | undefined;
   /** The lock that was refused last. */
   #refused: string;
-  /** Set by the run. Resolves to the holders of a lock, if the store tells them. */
+  /** Resolves to the holders of a lock, if the store tells them. `runWithStore` sets this function. */
   holdersOf: (name: string) => Promise<LockStatus['holders']> = async () => [];
 
   constructor(settings: Settings, messages: Messages) {

@@ -1,10 +1,10 @@
 /** Formats a table for a terminal. */
 import { escapeControls } from './messages.js';
 
-/** A longer cell does not widen its column, so that one long name leaves the other rows readable. */
+/** The greatest width of a column. A longer cell overflows, so that one long name leaves the other rows readable. */
 const widest = 60;
 
-/** @param rows the first one has the headings. */
+/** @param rows the first row has the headings. */
 export function tableOf(rows: readonly (readonly string[])[]): string {
   const cells = rows.map((row) => row.map(escapeControls));
   const widths: number[] = [];

@@ -29,7 +29,7 @@ export class Command {
   readonly ended: Promise<ExitStatus>;
   readonly #process: ChildProcess;
   readonly #tree: ProcessTree | undefined;
-  /** When dlock began to start it, also as an {@link uptime}. */
+  /** When dlock began to start the command: `at` by its own clock, and `ticks` as an {@link uptime}. */
   readonly #started: { readonly at: Moment; readonly ticks: number };
 
   /**
@@ -40,7 +40,7 @@ export class Command {
     const { name, command, commandArguments, ttl, maxHold } = settings;
     const env: NodeJS.ProcessEnv = { ...process.env, DLOCK_NAME: name, DLOCK_TTL: `${ttl}` };
     env[markVariable] = [env[markVariable] || [], mark].flat().join(' ');
-    // If dlock itself runs under another dlock, these are about the other lock.
+    // If dlock itself runs under another dlock, the inherited values describe the outer lock.
     delete env.DLOCK_FENCE;
     delete env.DLOCK_MAX_HOLD;
     if (maxHold < Infinity) env.DLOCK_MAX_HOLD = `${maxHold}`;
@@ -49,7 +49,8 @@ export class Command {
     this.#process = start(command, commandArguments, env);
     const { pid } = this.#process;
     this.pid = pid;
-    // A busy machine may create the process much later. But in some containers, the uptime counts from another time.
+    // The uptime from before the start matches `at` best, since a busy machine may create the process much later. But
+    // in some containers, the uptime and the start times of processes count from different moments.
     const created = Number(pid && startOf(pid));
     const isSameClock = ticks <= created && created <= uptime();
     this.#started = { at, ticks: isSameClock ? ticks : created };
@@ -87,18 +88,26 @@ export class Command {
     if (!this.#tree?.notPermitted.size) await this.ended;
   }
 
-  /** See {@link ProcessTree.spareFrom}. */
+  /**
+   * Makes `stop` and `drain` spare processes that start from `moment` on and outlive their parent, such as a service
+   * that a script's trap starts.
+   */
   spareFrom(moment: Moment): void {
     const { at, ticks } = this.#started;
     this.#tree?.spareFrom(ticks + (moment - at) / 10);
   }
 
-  /** See {@link ProcessTree.keepFound}. */
+  /** Makes `stop` and `drain` include all processes that the latest search found, even if their parents end. */
   keepFound(): void {
     this.#tree?.keepFound();
   }
 
-  /** Waits for all that the command has started: see {@link ProcessTree.drain}. */
+  /**
+   * Waits until all processes that the command started have ended, after `signal` was sent to dlock's group.
+   *
+   * @param grace for how many milliseconds a process that ignores the signal gets no SIGTERM.
+   * @param onWait is called with the remaining pids if the wait takes long.
+   */
   async drain(
     signal: NodeJS.Signals,
     grace: number,

@@ -12,7 +12,7 @@ import { within } from '../../base/time-limit.js';
 
 /** How long the sender may take to signal all processes of the group, in milliseconds. */
 export const groupDelay = 50;
-/** The probe answers in less than a millisecond, unless it was suspended. */
+/** How many milliseconds dlock waits for the probe. It answers in less than one, unless it was suspended. */
 const answerLimit = 2_000;
 
 export class GroupSignalProbe {

@@ -6,7 +6,9 @@ import { constants } from 'node:os';
 export interface Process {
   readonly pid: number;
   readonly parent: number;
-  /** When it started, in a format of the system: distinguishes processes that got the same pid one after the other. */
+  /**
+   * The start time, in a format of the system. It distinguishes processes that got the same pid one after the other.
+   */
   readonly started: string;
 }
 
@@ -19,7 +21,7 @@ export function listProcesses(): Process[] | undefined {
   return all.some(({ pid }) => pid === process.pid) ? all : undefined;
 }
 
-/** For Linux: see proc(5). Empty if /proc is hidden, or belongs to another PID namespace. */
+/** Lists the processes on Linux, from /proc. Empty if /proc is hidden, or belongs to another PID namespace. */
 export function listProc(): Process[] {
   try {
     if (readlinkSync('/proc/self') !== `${process.pid}`) return [];
@@ -31,12 +33,12 @@ export function listProc(): Process[] {
   }
 }
 
-/** When a process started, as in {@link Process}. Undefined if it has ended, and on systems other than Linux. */
+/** When a process started, in hundredths of a second since boot. Undefined if it has ended, and outside Linux. */
 export function startOf(pid: number): string | undefined {
   return parseStat(pid, read(`/proc/${pid}/stat`))[0]?.started;
 }
 
-/** The hundredths of a second since Linux booted, in which it counts the starts of processes. NaN on other systems. */
+/** The time since Linux booted, in hundredths of a second, like the start times of processes. NaN on other systems. */
 export function uptime(): number {
   return Math.round(Number.parseFloat(read('/proc/uptime')) * 100);
 }
@@ -54,7 +56,10 @@ export function ignores(pid: number, signal: NodeJS.Signals): boolean {
   return (ignored & (1 << (constants.signals[signal] - 1))) !== 0;
 }
 
-/** The program's name stands in parentheses and may contain any character, so the fields are read from behind it. */
+/**
+ * The fields of /proc/PID/stat that follow the program's name, which is in parentheses and may contain any character.
+ * proc(5) describes them.
+ */
 function fieldsOf(stat: string): string[] {
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
 }
@@ -66,7 +71,7 @@ function parseStat(pid: number, stat: string): Process[] {
   return [{ pid, parent: Number(parent), started }];
 }
 
-/** For all other Unix systems. */
+/** Lists the processes with `ps`, for Unix systems other than Linux. */
 export function listByPs(): Process[] {
   const columns = ['pid=', 'ppid=', 'stat=', 'lstart='].flatMap((column) => ['-o', column]);
   const { stdout } = spawnSync('ps', ['-A', ...columns], { encoding: 'utf8' });

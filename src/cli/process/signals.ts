@@ -54,7 +54,7 @@ export class Signals extends EventEmitter<{ signal: [NodeJS.Signals] }> {
     for (const signal of handled) process.on(signal, () => this.#receive(signal));
   }
 
-  /** Its reason is {@link Interrupted}. */
+  /** Aborts with an {@link Interrupted} if dlock receives a signal before the command has started. */
   get interruption(): AbortSignal {
     return this.#interruption.signal;
   }

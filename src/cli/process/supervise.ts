@@ -32,7 +32,8 @@ export async function supervise(
     reporter.tell('info', `if dlock is killed, the command will keep running (${message})`),
   );
   const guarded = guard(lease, ttl, grace, maxHold, (...times) => watchdog.setDeadline(...times));
-  // Right before the command, since a signal to the group in between never reaches the command.
+  // The probe starts right before the command. A signal to the group between the two starts ends the probe, so dlock
+  // does not forward it, although the command never got it.
   const probe = new GroupSignalProbe();
   try {
     const dangerAtStart = await Promise.race([guarded.danger, undefined]);
@@ -99,7 +100,7 @@ export async function supervise(
 /** How a signal has reached the command: with the whole group, or through dlock. */
 type Route = 'group' | 'forwarded';
 
-/** Resolves to undefined if dlock has not received the signal. */
+/** Tells how a signal has reached the command. Resolves to undefined if dlock has not received that signal. */
 type RouteOf = (signal: NodeJS.Signals) => Promise<Route | undefined>;
 
 /** Passes each signal on to the command, unless the command got it too. */

@@ -38,9 +38,9 @@ export class ProcessTree {
   readonly #listAll: typeof listProcesses;
   /** The ids of processes that dlock has no permission to signal. */
   readonly notPermitted = new Set<number>();
-  /** False once the system did not list its processes. Some may then have got no signal. */
+  /** False once the system did not list its processes. Some processes may then have got no signal. */
   #isListed = true;
-  /** The result of the latest search. */
+  /** The processes of this tree that the latest search found. */
   #found: Process[] = [];
   #sparedFrom = Infinity;
   /** The start times of the processes that the latest search has spared, by pid. Their children are spared, too. */
@@ -64,7 +64,9 @@ export class ProcessTree {
     ];
   }
 
-  /** Notes the present processes. One that has lost the mark cannot be found once its parent has ended. */
+  /**
+   * Records the processes of this tree. Otherwise, a process without the mark is not found once its parent has ended.
+   */
   remember(): void {
     this.#list();
   }
@@ -73,13 +75,17 @@ export class ProcessTree {
    * Processes that start from this time on belong to the tree only as long as their parent does. That spares a service
    * which a script's trap starts. Once `stop` has sent a signal, no further service is spared.
    *
-   * @param started as in {@link Process} on Linux. NaN spares no process.
+   * @param started in hundredths of a second since Linux booted. NaN spares no process.
    */
   spareFrom(started: number): void {
     this.#sparedFrom = started;
   }
 
-  /** Keeps even the late processes of the latest search, since a further signal may end their parents in mid-work. */
+  /**
+   * Keeps all processes of the latest search in the tree, even if they started after the time of `spareFrom`. A
+   * script's trap starts a worker, and a second signal ends the script: without this, the worker would be spared like a
+   * service.
+   */
   keepFound(): void {
     this.#keep(this.#found);
   }
@@ -98,11 +104,12 @@ export class ProcessTree {
   }
 
   /**
-   * Waits until all processes have ended, after `signal` was sent to dlock's group. Those that got it may be cleaning
-   * up, which a second signal would cut short. The others get SIGTERM, once they have no parent that could stop them.
+   * Waits until all processes have ended, after `signal` was sent to dlock's group. A process that got the signal may
+   * be cleaning up, which a second signal would cut short. A process that has left the group or ignores the signal gets
+   * SIGTERM, once it has no parent that could stop it.
    *
    * @param grace how long to spare a process that ignores the signal, since some do that while they clean up.
-   * @param onWait gets the remaining pids, if it takes long.
+   * @param onWait is called with the remaining pids if the wait takes long.
    */
   async drain(
     signal: NodeJS.Signals,
@@ -133,8 +140,9 @@ export class ProcessTree {
   }
 
   /**
-   * Lists the processes repeatedly, since those without a signal yet may start new ones. Stops at `end`: on a busy
-   * machine, each list takes long, and processes that ignore SIGTERM can go on starting others.
+   * Signals each process of the tree. Searches repeatedly, since a process may start a child before its signal arrives.
+   * Stops at `end`: on a busy machine, each search takes long, and processes that ignore SIGTERM can go on starting
+   * others.
    */
   #signalAll(signals: readonly NodeJS.Signals[], end = Infinity): void {
     const signalled = new Set<number>();
@@ -142,7 +150,7 @@ export class ProcessTree {
       const others = this.#list().filter(({ pid }) => !signalled.has(pid));
       if (others.length === 0) return;
       this.#keep(others);
-      // A process may start a child just before its signal, or because of it.
+      // Spare no further process: a worker may start a child just before its signal, or because of it.
       this.#sparedFrom = Infinity;
       for (const { pid } of others) {
         signalled.add(pid);

@@ -13,20 +13,23 @@ import type { Messages } from '../output/messages.js';
 import { startOf } from './list.js';
 import { ProcessTree } from './tree.js';
 
-/** The first argument of the second dlock. It is not for users. */
+/** The first argument with which the watchdog starts a second dlock to stop the command. It is not for users. */
 export const watchdogArgument = '--internal-watchdog';
 
 /** Which processes to stop, and when. */
 interface Order {
   /** The lock, as messages name it. */
   readonly lock: string;
-  /** See {@link ProcessTree}. Finds the command even if dlock dies before it has sent the pid. */
+  /** This run's word in DLOCK_RUN. It identifies the command even if dlock dies before it has sent the pid. */
   readonly mark: string;
   readonly pid?: number;
   readonly started?: string | undefined;
   /** The longest time between SIGTERM and SIGKILL, in milliseconds. */
   readonly grace: number;
-  /** The latest time for SIGKILL, by the wall clock, which both processes share. If it is set back, `grace` holds. */
+  /**
+   * The latest time for SIGKILL, by the wall clock, which both processes share. If that clock is set back, `grace`
+   * still limits the wait.
+   */
   readonly killAt: number;
 }
 
@@ -64,7 +67,7 @@ export class Watchdog {
     if (process.platform !== 'win32') this.#start();
   }
 
-  /** Names the process of the command. */
+  /** Tells the watchdog the pid of the command. */
   watch(pid: number): void {
     this.#send({ pid, started: startOf(pid) });
   }
@@ -109,11 +112,11 @@ export class Watchdog {
 }
 
 /**
- * The work of the second dlock. Resolves to false if the shell must kill the command. The lock stays taken until its ttl
- * has passed.
+ * Stops the command of a dlock that has died. Runs in the second dlock, which the watchdog starts. Resolves to false if
+ * the watchdog's shell must kill the command itself. The lock stays taken until its ttl has passed.
  */
 export async function stopOrphans(order: string, messages: Messages): Promise<boolean> {
-  // Before any message, since a full stderr would delay the shell.
+  // This check comes before any message, since a full stderr would delay the shell.
   if (!maySendSignals()) return false;
   const { lock, mark, pid, started, grace, killAt }: Order = JSON.parse(order);
   const tell = (text: string) => messages.write('error', `${lock}: ${text}`);
@@ -126,7 +129,7 @@ export async function stopOrphans(order: string, messages: Messages): Promise<bo
   return tree.warnings.length === 0 || !pid || !exists(pid);
 }
 
-/** On Deno, the second dlock has none of the permissions of the first. */
+/** Whether the runtime allows signals. On Deno, the dlock that the watchdog starts has no permissions. */
 function maySendSignals(): boolean {
   try {
     return process.kill(process.ppid, 0);

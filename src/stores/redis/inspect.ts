@@ -14,7 +14,7 @@ import {
 } from '../shared/inspect.js';
 import { fenceKey, holdersKey, queueKeys } from './keys.js';
 
-/** A client of node-redis: for a server, a cluster or sentinels. Each has other parameters. */
+/** A client of node-redis: for a server, a cluster or sentinels. `sendCommand` has different parameters in each. */
 export interface CommandClient {
   sendCommand(...request: unknown[]): Promise<unknown>;
   readonly masters?: readonly unknown[];
@@ -49,7 +49,7 @@ return 1`;
 const probeCount = 64;
 
 export function inspectRedis(client: CommandClient, prefix: string): Inspector {
-  /** @param key tells a cluster the node. */
+  /** @param key chooses the node, if the client is for a cluster. */
   function send<Reply = string | null>(key: string | undefined, ...words: string[]) {
     const route = client.masters ? [key, false] : client.getSentinelNode ? [false] : [];
     return client.sendCommand(...route, words).catch(rethrowWithProxyHint) as Promise<Reply>;
@@ -121,8 +121,8 @@ export function inspectRedis(client: CommandClient, prefix: string): Inspector {
   }
 
   /**
-   * A node of a cluster scans only its own keys, and does not say so. But it answers MOVED for a key of another node.
-   * Unlike INFO and CLUSTER, this needs no further permission.
+   * Rejects if the URL names a single node of a cluster. Such a node scans only its own keys, and does not say so. But
+   * it answers MOVED for a key of another node. Unlike INFO and CLUSTER, reading keys needs no further permission.
    */
   async function assertHasAllKeys(): Promise<void> {
     await Promise.all(
@@ -177,15 +177,18 @@ function rethrowWithProxyHint(error: unknown): never {
   throw symptom ? new Error(`${symptom}; ${proxyHint}`, { cause: error }) : error;
 }
 
-/** A key of another type is the application's own. The empty string is no token either. */
+/** Treats a key of another type as an empty string. That is no token, so the key counts as the application's own. */
 function emptyIfNoString(error: Error): string {
   if (/WRONGTYPE/.test(error.message)) return '';
   throw error;
 }
 
 /**
- * The time of the server, by a key that expires with the last of its entries. The reader's own clock would hide
- * entries if it were ahead.
+ * Infers the server's time without TIME, from a key that expires with the last of its entries. This machine's clock
+ * would hide entries if it were ahead.
+ *
+ * @param ends when each entry expires, by the server's clock.
+ * @param life the milliseconds until the key expires.
  */
 function inferServerTime(ends: readonly number[], life: number): number {
   return ends.reduce((last, end) => Math.max(last, end), 0) - life;
