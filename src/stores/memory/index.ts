@@ -31,7 +31,7 @@ export class MemoryStore implements LockStore {
   #sweepAt = minSweepSize;
   readonly #watchers = new Watchers();
   #fence = 0;
-  readonly #mint = () => ++this.#fence;
+  readonly #nextFence = () => ++this.#fence;
 
   /** @throws TypeError or RangeError for invalid options. */
   constructor(options?: WithDurations<MemoryStoreOptions>) {
@@ -59,8 +59,8 @@ export class MemoryStore implements LockStore {
     checkRequest('acquire', token, ttl);
     const lock = this.#locks[name] ?? this.#newLock(name);
     const request = { token, ttl, limit, patience, mailbox: token };
-    const attempt = lock.acquire(request, clock.monotonic(), this.#mint);
-    this.#sendCalls(name, lock);
+    const attempt = lock.acquire(request, clock.monotonic(), this.#nextFence);
+    this.#sendWakeUps(name, lock);
     return attempt;
   }
 
@@ -75,7 +75,7 @@ export class MemoryStore implements LockStore {
     if (!lock) return false;
     const now = clock.monotonic();
     const isOurs = lock.release(token, now, heir);
-    this.#sendCalls(name, lock);
+    this.#sendWakeUps(name, lock);
     if (lock.isFree(now)) this.#delete(name);
     return isOurs;
   }
@@ -84,7 +84,7 @@ export class MemoryStore implements LockStore {
     return this.#watchers.watch(name, wake);
   }
 
-  #sendCalls(name: string, { calls }: QueuedLock): void {
+  #sendWakeUps(name: string, { calls }: QueuedLock): void {
     if (calls.length === 0) return;
     for (const { mailbox: token, after } of calls.splice(0)) {
       this.#watchers.wake(name, { token, after });

@@ -107,7 +107,7 @@ const probesOf = new WeakMap<GlideClient, Probes>();
  */
 async function earlierCommandsSettled(client: GlideClient, key: string): Promise<void> {
   for (const ms of growingPauses(shortestPause, longestPause)) {
-    if (await probeInTurn(client, key)) return;
+    if (await queueProbe(client, key)) return;
     await idlePause(ms);
   }
 }
@@ -116,7 +116,7 @@ async function earlierCommandsSettled(client: GlideClient, key: string): Promise
  * Sends one probe after another: in an outage, more and more commands time out, and all their probes at once would flood
  * the client. Each is sent only once, since the next one may be for another server of a cluster.
  */
-function probeInTurn(client: GlideClient, key: string): Promise<boolean> {
+function queueProbe(client: GlideClient, key: string): Promise<boolean> {
   const probes = probesOf.get(client) ?? { last: Promise.resolve(), waiting: new Map() };
   probesOf.set(client, probes);
   const { last, waiting } = probes;

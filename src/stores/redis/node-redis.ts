@@ -165,7 +165,7 @@ function createSubscriber(client: RedisClient, events: SubscriberEvents): Subscr
     async close() {
       for (const stop of stops) stop();
       const isConnecting = connecting || (connection.isReady === false && !client.getMasters);
-      if (connection.isOpen && isConnecting) await connectionAttempt(connection, connecting);
+      if (connection.isOpen && isConnecting) await connectedOrFailed(connection, connecting);
       await (connection.destroy ? connection.destroy() : connection.disconnect?.());
     },
   };
@@ -175,7 +175,7 @@ function createSubscriber(client: RedisClient, events: SubscriberEvents): Subscr
  * Resolves once the current attempt to connect has succeeded or failed. If a client of node-redis is closed during an
  * attempt, it connects nevertheless and leaks the connection.
  */
-function connectionAttempt(
+function connectedOrFailed(
   connection: RedisSubscriberClient,
   connecting: Promise<unknown> | undefined,
 ): Promise<void> {
