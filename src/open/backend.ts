@@ -25,22 +25,26 @@ export interface Backend {
 
 /** A server, or a directory, that the user named. */
 export interface StoreTarget {
-  /** Its URL for messages: with the port, and without credentials or a prefix. */
+  /** The target's URL for messages: with the port, and without credentials or a prefix. */
   readonly name: string;
-  /** The prefix that its URL names. */
+  /** The prefix that the target's URL names. */
   readonly prefix?: string | undefined;
   /** Whether this kind of store keeps its locks under a prefix. */
   readonly hasPrefix?: boolean | undefined;
   /** The parameters of the URL that are ignored, since they do not matter to a lock. */
   readonly skipped: readonly string[];
-  /** The texts to remove from the errors of its client. */
+  /** The texts to remove from the client's errors, such as the password. */
   readonly secrets?: readonly string[];
   /**
    * Identifies the servers or the directory, however the URL spells them. Two targets with a common identity are the
    * same. All databases of one server have the same identity, since they fail together.
    */
   identities(): string[];
-  /** See {@link Backend.load}. */
+  /**
+   * Checks the options, and imports the store and its client, without connecting.
+   *
+   * @throws TypeError or RangeError for invalid options, and UnusableStore if the client is missing or too old.
+   */
   load(options: OpenStoreOptions): Promise<Driver>;
 }
 
@@ -52,7 +56,7 @@ export interface Driver {
   readonly advice?: readonly Advice[];
   /** The paths of the files that a client reads once, when it is created. */
   readonly certificateFiles?: readonly (string | undefined)[];
-  /** Only for a store that closes its connections when it is idle. */
+  /** Tells the store when a connection is needed. Only for a store that closes its connections when it is idle. */
   readonly hints?: ConnectionHints;
   /** Creates a new client, with the certificate files as they are now. */
   connect(context: ClientContext): Promise<Connection>;
@@ -63,20 +67,20 @@ export interface Driver {
 export interface ClientContext {
   /** The value for the client's own time limits, in milliseconds. It is never less than the store's `timeout`. */
   readonly timeLimit: number;
-  /** True until a client of this store has connected. Only that one creates the index. */
+  /** True until a client of this store has connected. Only the first client creates MongoDB's index. */
   readonly isFirst: boolean;
-  /** Registers what closes the client. It is called at once if the client is no longer wanted. */
+  /** Registers a function that closes the client. The function runs at once if the client is no longer wanted. */
   atClose(close: () => unknown): void;
   /** Reports an error that the client only emits as an event, so that messages can name it. */
   failed(cause: unknown): void;
-  /** The same as `failed`, and the client is pinged before the next request. */
+  /** Reports a lost connection, so that messages can name the cause. The client is pinged before the next request. */
   lost(cause: unknown): void;
 }
 
 /** A store over a client. */
 export interface Connection {
   readonly store: LockStore;
-  /** Absent for `memory:`. */
+  /** Direct access to the store's data, for `dlock --status` and `dlock --break`. Absent for `memory:`. */
   readonly server?: ServerAccess;
   /** How to find out whether the client still works. Without it, the client is never replaced. */
   readonly probe?: Probe;
@@ -98,22 +102,25 @@ export interface Probe {
   isAnswer(error: unknown): boolean;
   /** Whether the client has lost its connection, and is trying to reconnect. */
   isOffline?(): boolean;
-  /** Only for a cluster, where an answer for one lock says nothing about the other nodes. Pings all that are in use. */
+  /** Pings all nodes in use. Only for a cluster, where an answer for one lock says nothing about the other nodes. */
   readonly pingNodes?: () => Promise<unknown>;
   /** Only for a cluster: the addresses of the nodes that the client is connected to. */
   nodesInUse?(): string[];
-  /** Only for a cluster: connects to those of these nodes that are still masters, and pings them. */
+  /** Only for a cluster: connects to each of these nodes that is still a master, and pings it. */
   reachNodes?(addresses: readonly string[]): Promise<unknown>;
 }
 
-/** The ping for a store that has no cheaper one. No lock has this token, and it needs no further permissions. */
+/**
+ * Pings by extending with a token that no holder has, which changes nothing and needs no further permissions. For
+ * stores that have no cheaper ping.
+ */
 export function pingByExtension(store: LockStore): Probe['ping'] {
   return (lock) => store.extend(lock, 'nobody', 1);
 }
 
 /** A store whose client the command can use directly. */
 export interface LoadedStore {
-  /** The client stays open until the store is closed. @throws UnusableStore. */
+  /** Returns a connection whose client stays open until the store is closed. @throws UnusableStore. */
   connect(): Promise<Connection>;
 }
 
@@ -141,7 +148,7 @@ export type ServerAccess =
   | { readonly kind: 'file'; readonly directory: string }
   | { readonly kind: 'quorum'; readonly members: readonly LoadedStore[] };
 
-/** For a store that is never replaced: it has no connections, or a pool that replaces them one by one. */
+/** The driver for a store that is never replaced: it has no connections, or a pool that replaces them one by one. */
 export function permanent(connection: Connection, close = () => connection.pool?.close()): Driver {
   return {
     template: connection.store,

@@ -48,7 +48,7 @@ export class Connector {
   readonly #onReplaced: (store: LockStore) => void;
   /** All clients that are open: the current one, those that are connecting, and those that have been replaced. */
   readonly #clients = new Set<OwnClient>();
-  /** The clients that the command uses directly. */
+  /** The clients that `lend` has handed out for direct use. They stay open even if they are replaced. */
   readonly #lent = new Set<OwnClient>();
   #current: Connected | undefined;
   #connecting: Promise<Connected> | undefined;
@@ -56,13 +56,17 @@ export class Connector {
   #pendingLogins = 0;
   /** Resolves `#connecting`, whichever client has taken over. */
   #onAdopted: ((next: Connected) => void) | undefined;
-  /** What requests wait for while the current client is doubtful, and the lock that it is asked about. */
+  /**
+   * The search for a working client, which requests wait for while the current one is in doubt. Its pings use `lock`.
+   */
   #check: { readonly lock: string; readonly result: Promise<Connected> } | undefined;
-  /** Undefined while the server answers. */
+  /** The growing pauses between new clients. Undefined while the server answers. */
   #pauses: ReturnType<typeof newPauses> | undefined;
-  /** By the monotonic clock, as are the next two times. */
+  /** When the connector last set out to create a client, by the monotonic clock. */
   #lastClientAt = -Infinity;
+  /** When the pause before the next client ends, by the monotonic clock. */
   #nextClientAt = -Infinity;
+  /** The last connection error. `at` is by the monotonic clock. */
   #failure: { readonly cause: unknown; readonly at: number } | undefined;
   #isClosing = false;
   #isClosed = false;
@@ -91,7 +95,7 @@ export class Connector {
   }
 
   /**
-   * @param ttl that of the lease, in milliseconds, if the request is a renewal.
+   * @param ttl the lease's ttl in milliseconds, if the request is a renewal.
    * @throws UnusableStore if no client can connect, and what the request or a ping throws.
    */
   async send<T>(lock: string, request: (store: LockStore) => Promise<T>, ttl?: number): Promise<T> {
@@ -110,24 +114,31 @@ export class Connector {
     return answer;
   }
 
-  /** The connection for work that says nothing about its health, such as a watch. @throws as `send` does. */
+  /**
+   * Returns a connection for work whose outcome says nothing about the client's health, such as a watch.
+   *
+   * @throws UnusableStore if no client can connect, or the error of a ping.
+   */
   async connect(lock: string): Promise<Connection> {
     const { connection } = this.#usable() ?? (await this.#obtain(lock));
     this.#assertOpen();
     return connection;
   }
 
-  /** See `ConnectionHints`. The job's own request reports a failure. */
+  /**
+   * Prepares for a job that will ask for this lock in a few seconds: a resting store logs in ahead of time. A failure
+   * is ignored, since the job's own request will report it.
+   */
   expectLock(lock: string): void {
     if (this.#isClosing) return;
     const health = this.#current?.health;
-    // The connection may die before the job is due.
+    // The connection may die before the job is due, so the job's request must ping it first.
     const doubt = (next: Connected) => next.health?.doubt();
     if (health?.isResting) this.#obtainInTime(lock).then(doubt, () => {});
     else health?.postponeRest();
   }
 
-  /** The connection of a watch could not be opened. */
+  /** Reports that a watch could not open its connection. The client's certificates may be out of date. */
   watchFailed(): void {
     this.#current?.health?.checkCertificates();
   }
@@ -140,17 +151,21 @@ export class Connector {
     return connection;
   }
 
-  /** Ends rule 6. MongoDB's driver cannot break off a login, which would keep the process alive after `close`. */
+  /**
+   * Stops creating extra clients for requests that have waited too long. MongoDB's driver cannot break off a login,
+   * which would keep the process alive after `close`.
+   */
   prepareToClose(): void {
     this.#isClosing = true;
   }
 
-  /** Never rejects. */
+  /** Closes all clients, including those that are still connecting. Never rejects. */
   close(): Promise<unknown> {
     this.#isClosed = true;
     return Promise.all([...this.#clients].map((client) => client.close()));
   }
 
+  /** For how many milliseconds a resting store waits for a new client, before it falls back on the old client. */
   get #headStart(): number {
     const { ttl = Infinity } = this.#driver.template;
     return Math.min(this.timeout / 2, ttl / 2, longestHeadStart);
@@ -161,18 +176,22 @@ export class Connector {
     return this.#current?.health?.isUsable === false ? undefined : this.#current;
   }
 
-  /** Rule 6. @param rescueDelay that of a renewal, which gives up after twice that time. */
+  /**
+   * Waits for a usable client, and creates an extra client whenever the wait gets too long, since a login may hang.
+   *
+   * @param rescueDelay for a renewal: half of the time after which it gives up, in milliseconds.
+   */
   #obtainInTime(lock?: string, rescueDelay = Infinity): Promise<Connected> {
     const wasResting = this.isResting;
     const limit = () => (wasResting && this.#pendingLogins < 3 ? this.#headStart : this.#timeLimit);
     const interval = () => Math.min(limit(), rescueDelay) / 2;
     const end = clock.monotonic() + Math.min(this.timeout, 2 * rescueDelay);
-    // The more logins hang, the likelier it is that the server is stalled.
+    // The more logins hang, the likelier it is that the server is stalled, so the wait for the next login grows.
     const left = () =>
       this.#lastClientAt + interval() * Math.max(1, this.#pendingLogins) - clock.monotonic();
     const alarm = new Alarm(() => {
       if (this.#isClosing || clock.monotonic() >= end) return;
-      // Requests get the error of the first client.
+      // An extra client's error is ignored: requests get the error of the client that they first waited for.
       if (left() <= 0) outsideCallers(() => this.#createClient(lock)).catch(() => {});
       alarm.setIn(left());
     });
@@ -240,7 +259,11 @@ export class Connector {
     }
   }
 
-  /** @param lock what the new client is asked about, if there is an old one. */
+  /**
+   * Creates a client once the current pause has ended. Concurrent callers share that client.
+   *
+   * @param lock the lock with which the new client is pinged, if it is to replace an old client.
+   */
   #connect(lock?: string): Promise<Connected> {
     this.#connecting ??= new Promise<Connected>((resolve, reject) => {
       this.#onAdopted = resolve;
@@ -333,9 +356,11 @@ export class Connector {
   }
 
   /**
-   * Returns the client that stays. The other one is closed after its requests have ended.
+   * Makes `next` the current client, unless the old client has recovered. Returns the client that stays, and closes the
+   * other after its requests have ended.
    *
-   * @param resting the client that `next` replaces by rule 5, even if it has answered meanwhile.
+   * @param resting the old client, if the store was resting. `next` replaces it even if it has answered meanwhile:
+   * after a long silence, the address may lead to another server.
    */
   #adopt(next: Connected, resting?: Connected): Connected {
     const old = this.#current;
@@ -354,7 +379,7 @@ export class Connector {
     return next;
   }
 
-  /** Does not wait for the server, which may never confirm that a connection is closed. */
+  /** Closes a client without waiting for the server, which may never confirm that a connection is closed. */
   #discard(client: OwnClient): void {
     this.#clients.delete(client);
     void client.close();

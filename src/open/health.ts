@@ -14,7 +14,8 @@ export class Health {
   /**
    * - `sound`: the client works.
    * - `doubtful`: it has failed, and must answer a ping before it gets another request.
-   * - `ailing`: its ping has failed, or it is outdated, but requests may still succeed. It gets them until a new client does better.
+   * - `ailing`: its ping has failed, or its certificates are outdated. Requests may still succeed, so it gets them
+   *   until a new client does better.
    */
   #state: 'sound' | 'doubtful' | 'ailing' = 'sound';
   /** The lock whose request has failed, if there is one. */
@@ -38,7 +39,7 @@ export class Health {
     return now() > this.#heardAt + longestSilence;
   }
 
-  /** Whether it is silent because the store has been idle. During an outage, it would have been pinged. */
+  /** Whether the client is silent because the store has been idle. During an outage, it would have been pinged. */
   get isResting(): boolean {
     return this.isSilent && now() > Math.max(this.#pingedAt + longestSilence, this.#awakeUntil);
   }
@@ -60,12 +61,15 @@ export class Health {
     this.#suspect = lock ?? this.#suspect;
   }
 
-  /** A job is due within six seconds, and must not wait for a new client. */
+  /** Keeps the store from resting for six seconds. A job is due by then, and must not wait for a new client. */
   postponeRest(): void {
     this.#awakeUntil = now() + 6_000;
   }
 
-  /** A further connection has failed. If the certificates have been renewed, only a new client can open one. */
+  /**
+   * Called when a connection has failed. If the certificate files have changed, marks the client as outdated: it has
+   * read the old files, so only a new client can connect.
+   */
   checkCertificates(): void {
     this.#isOutdated ||= this.#areFilesRenewed();
     if (this.#isOutdated) this.doubt();
@@ -97,7 +101,7 @@ export class Health {
     return answer;
   }
 
-  /** Rejects with the error of the ping. A late answer counts, too. */
+  /** Pings the client and updates its state, however late the answer comes. Rejects with the error of the ping. */
   async ping(lock: string, answer = this.sendPing(lock)): Promise<void> {
     const sentAt = now();
     this.#pingedAt = sentAt;
@@ -148,7 +152,9 @@ export class Health {
     }
   }
 
-  /** Resolves once the requests in flight have ended, or after `timeout` milliseconds, when no caller waits for them. */
+  /**
+   * Resolves once the requests in flight have ended, or after `timeout` milliseconds, when no caller waits for them.
+   */
   async unused(timeout: number): Promise<void> {
     if (this.#inFlight === 0) return;
     await new Promise<void>((resolve) => {
@@ -168,7 +174,7 @@ export class Health {
     if (!this.isSilent) this.endWait();
   }
 
-  /** Resolves `usable`. Also called when another client has taken over. */
+  /** Resolves the promise of `usable()`, because this client works again or another client has taken over. */
   endWait(): void {
     this.#whenUsable?.resolve();
     this.#whenUsable = undefined;

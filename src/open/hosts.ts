@@ -23,7 +23,7 @@ export function hostsAndPorts(hosts: readonly Host[]): string {
 /** Names and addresses of this machine. */
 const loopback = /^(localhost|ip6-localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\]|\[::ffff:7f00:1\])$/;
 
-/** Does not ask the DNS, so two names of one host have different identities. */
+/** Normalises a host and port for comparison. Does not ask the DNS, so two names of one host remain different. */
 export function identityOfHost({ host, port }: Host): string {
   // The parser of URLs writes names in lower case, and normalises addresses.
   const url = `http://${hostAndPort({ host, port })}`;
@@ -32,7 +32,8 @@ export function identityOfHost({ host, port }: Host): string {
 }
 
 /**
- * The inode of a file or directory; or, if it does not exist yet, that of its nearest parent, and the rest of the path.
+ * Identifies a file or directory by its inode. If it does not exist yet, uses the inode of its nearest existing parent,
+ * followed by the rest of the path.
  */
 export function identityOfFile(path: string): string {
   for (let existing = path; ; existing = dirname(existing)) {

@@ -6,14 +6,14 @@ import { ManagedStore } from './managed-store.js';
 import type { OpenStoreOptions } from './options.js';
 import { redactError } from './redact.js';
 
-/** Does not connect. @throws TypeError, RangeError or UnusableStore. */
+/** Creates the store for these targets, without connecting. @throws TypeError, RangeError or UnusableStore. */
 export async function loadStore(
   targets: readonly StoreTarget[],
   options: OpenStoreOptions,
 ): Promise<ManagedStore> {
   // The check reads the file system, for which a process with a single store may have no permission.
   if (targets.length > 1) checkDistinct(targets);
-  // By name, since a copy would leave out getters and inherited options.
+  // The options are read by name, since a copy would leave out getters and inherited options.
   const { ttl, timeout, owner, createTable, maxConnections } = options;
   const prefix = prefixOf(targets, options.prefix);
   const all: Required<OpenStoreOptions> = {
@@ -36,7 +36,7 @@ export async function loadStore(
 /**
  * The prefix that the option or any of the URLs names. It counts for all members of a quorum, as the option does.
  *
- * @throws UsageError if they name different ones.
+ * @throws UsageError if they name different prefixes.
  */
 export function prefixOf(
   targets: readonly StoreTarget[],

@@ -87,7 +87,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     return obstacle && redacted(this.#advised(obstacle), this.#secrets);
   }
 
-  /** Connects, unless it has already. @throws UnusableStore. */
+  /** Returns the current connection for direct use, and connects first if there is none. @throws UnusableStore. */
   connect(): Promise<Connection> {
     return this.#connector.lend().catch(this.#rethrow);
   }
@@ -120,7 +120,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     await within(wait, 'not closed', closed).catch(() => {});
   }
 
-  /** Returns undefined if the store does not have the method. */
+  /** Builds a method that sends its request through the connector. Returns undefined if the store lacks the method. */
   #forward<Name extends Method>(name: Name): LockStore[Name] {
     const send = async (...request: [lock: string, ...unknown[]]) => {
       const call = (store: LockStore) =>
@@ -133,7 +133,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     return (this.#driver.template[name] && send) as LockStore[Name];
   }
 
-  /** The statement goes through the application's client, so it neither waits for ours nor says anything about it. */
+  /** The statement goes through the application's client, so it bypasses the health checks of Dlock's own client. */
   async #record(request: unknown[]): Promise<boolean> {
     const { store } = this.#connector.connection ?? (await this.#connector.lend());
     return Reflect.apply(store.record as () => Promise<boolean>, store, request);
@@ -149,7 +149,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     });
   }
 
-  /** Changes the message in place, so that the error keeps its class and its code. */
+  /** Adds advice to an error, removes passwords, and throws it. The error keeps its class and its code. */
   readonly #rethrow = (error: unknown): never => {
     if (error instanceof Error) {
       const value = this.#advised(this.#withLastFailure(error));
@@ -159,7 +159,7 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     throw redactError(error, this.#secrets);
   };
 
-  /** While a client reconnects, it often says only that it is offline. */
+  /** Appends the last connection error to the message. A client that reconnects often says only that it is offline. */
   #withLastFailure(error: Error): string {
     const { message } = error;
     const { lastFailure } = this.#connector;

@@ -4,8 +4,8 @@ import { type KeyedStoreOptions, readOptions } from '../stores/shared/options.js
 import { UsageError } from './errors.js';
 
 /**
- * Options of `openStore`. Only Redis, Memcached, PostgreSQL and etcd take a `prefix`. The URL can name it instead, as in
- * `redis://host?prefix=shop:`.
+ * Options of `openStore`. Only Redis, Memcached, PostgreSQL and etcd take a `prefix`. The URL can name it instead, as
+ * in `redis://host?prefix=shop:`.
  */
 export interface OpenStoreOptions extends WithDurations<KeyedStoreOptions> {
   /** Whether to create a missing table in PostgreSQL and MySQL, and the index in MongoDB. Default: true. */
@@ -17,7 +17,11 @@ export interface OpenStoreOptions extends WithDurations<KeyedStoreOptions> {
   maxConnections?: number | undefined;
 }
 
-/** The store's time limit in milliseconds, for a pool that is created before its store. @throws TypeError or RangeError. */
+/**
+ * The store's time limit in milliseconds, for a pool that is created before its store.
+ *
+ * @throws TypeError or RangeError.
+ */
 export function timeoutOf({ timeout }: OpenStoreOptions): number {
   return readOptions('openStore', { timeout }).timeout;
 }

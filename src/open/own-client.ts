@@ -1,6 +1,6 @@
 /** One client of an opened store, from its creation until it is closed. */
 
-/** Collects what closes a client. A client that is still connecting can add to that. */
+/** Collects the functions that close a client. A function that is added after `close` runs at once. */
 export class OwnClient {
   readonly #closers: (() => unknown)[] = [];
   #closing: Promise<unknown> | undefined;
@@ -21,7 +21,7 @@ export class OwnClient {
   }
 }
 
-/** Closing fails if a client has never connected, or has lost its connection. */
+/** Ignores failures: closing fails if a client has never connected, or has lost its connection. */
 function closeAll(closers: readonly (() => unknown)[]): Promise<unknown> {
   return Promise.allSettled(closers.map(async (close) => close()));
 }

@@ -31,7 +31,7 @@ export function targetsOf(list: string): StoreTarget[] {
 
 function targetOf(text: string): StoreTarget {
   const [, name = ''] = /^([a-z+]+):/i.exec(text) ?? [];
-  // A directory and `memory:` take no other parameter.
+  // A directory and `memory:` take no parameter except `prefix`.
   const [, location = text, encoded] = /^([^?]*)\?prefix=([^&#]*)$/.exec(text) ?? [];
   const local = (target: StoreTarget) => ({ ...target, prefix: encoded && decoded(encoded) });
   if (/^file$/i.test(name)) return local(directoryTarget(readDirectory(location)));

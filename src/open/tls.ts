@@ -39,7 +39,7 @@ export function tlsFiles(
   };
 }
 
-/** Returns a function that tells whether any of the files has changed since now. */
+/** Returns a function that tells whether any of the files has changed since this call. */
 export function watchForRenewal(paths: readonly (string | undefined)[] = []): () => boolean {
   const read = (path: string | undefined) => {
     try {

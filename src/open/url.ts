@@ -38,7 +38,7 @@ export interface Scheme {
   readonly skipped?: string;
   /** The parameters that dlock cannot honour, as `name` or `name=value`, and what to do instead. */
   readonly refused?: Readonly<Record<string, string | undefined>>;
-  /** Whether the client reads all other parameters. The case of their names does not matter then. */
+  /** Whether unknown parameters are passed on to the client. If so, the case of parameter names does not matter. */
   readonly passesOthers?: boolean;
 }
 
@@ -48,7 +48,7 @@ export interface Credentials {
 }
 
 export interface StoreUrl {
-  /** The first name of its scheme. */
+  /** The main name of the scheme, even if the URL uses an alias. */
   readonly scheme: string;
   readonly credentials: Credentials;
   readonly hosts: readonly Host[];
@@ -60,11 +60,11 @@ export interface StoreUrl {
   readonly segments: readonly string[];
   /** The parameter `prefix`, which may be empty. */
   readonly prefix: string | undefined;
-  /** The other parameters that dlock uses. */
+  /** The parameters that dlock uses, except `prefix`. */
   readonly parameters: Readonly<Record<string, string | undefined>>;
   /** The names of the parameters that dlock ignores. */
   readonly skipped: readonly string[];
-  /** The remaining parameters, for the client. Messages do not show them, since some are secret. */
+  /** The parameters that dlock only passes on to the client. Messages do not show them, since some are secret. */
   readonly others: readonly [name: string, value: string][];
 }
 

@@ -23,7 +23,10 @@ export class Watches {
     return disposable(() => this.#remove(watch));
   }
 
-  /** Wakes each caller afterwards, since its lock may have been released while nothing was listening. */
+  /**
+   * Moves all watches to a new client's store. Then wakes each caller, since its lock may have been released while
+   * nothing was listening.
+   */
   moveTo(store: LockStore): void {
     for (const watch of this.#all) {
       end(watch).catch(() => {});
@@ -32,7 +35,7 @@ export class Watches {
     }
   }
 
-  /** Never rejects. */
+  /** Ends all watches. Never rejects. */
   close(): Promise<unknown> {
     return Promise.allSettled([...this.#all].map((watch) => this.#remove(watch)));
   }

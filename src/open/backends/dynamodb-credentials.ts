@@ -14,7 +14,7 @@ const refusals = /^(UnrecognizedClient|InvalidSignature|ExpiredToken|AccessDenie
 const sharedFor = 2_000;
 
 /**
- * The SDK keeps the old credentials if the fetch fails.
+ * Makes the client fetch its credentials again after a refusal. The SDK keeps the old credentials if the fetch fails.
  *
  * @param timeLimit for how many milliseconds a refused request waits for the fetch, so that its repetition succeeds.
  */

@@ -22,7 +22,7 @@ const scheme: Scheme = {
 
 const sdk = '@aws-sdk/client-dynamodb';
 
-/** The same limit as in the SDK. */
+/** The pool's maximum size, which equals the SDK's default limit on sockets. */
 const maxSockets = 50;
 
 /** Sends the HTTP requests of a client. */
@@ -56,8 +56,8 @@ export const dynamodb: Backend = {
       new DynamoDB({ region: region?.host, endpoint: parameters.endpoint, ...config });
     const timeout = timeoutOf(options);
     const connectTimeout = connectTimeoutFor(timeout);
-    // The SDK fetches credentials from STS with the handler of their client. That must not be the pool, whose pings wait
-    // for them. All clients share this one's cache, since the source of the credentials may be down.
+    // The SDK fetches credentials from STS with the handler of their client. That must not be the pool, whose pings
+    // wait for them. All clients share this one's cache, since the source of the credentials may be down.
     const limits = { connectionTimeout: connectTimeout, socketTimeout: connectTimeout };
     // With `ignoreCache`, each fetch reads the files of the profiles again.
     const credentialSource = createClient({ requestHandler: limits, ignoreCache: true });
@@ -94,7 +94,7 @@ class DynamoConnection implements PooledConnection {
     return this.#client.config.requestHandler;
   }
 
-  /** Imports HTTP only now, since every other store would have to load it too. */
+  /** Imports HTTP on demand. With a static import, every other store would have to load it too. */
   async open(onClosed: () => void): Promise<void> {
     const modules = await Promise.all([import('node:http'), import('node:https')]);
     const [httpAgent, httpsAgent] = modules.map(({ Agent }) =>

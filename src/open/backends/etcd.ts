@@ -42,7 +42,11 @@ export const etcd: Backend = {
   },
 };
 
-/** The store reads these properties for each new connection. @throws UnusableStore if a file cannot be read now. */
+/**
+ * Returns TLS options whose getters read the files again, so that each new connection has the latest certificates.
+ *
+ * @throws UnusableStore if a file cannot be read during this call.
+ */
 function alwaysCurrent(read: () => TlsFiles): EtcdTls {
   const names = Object.keys(read()) as (keyof TlsFiles)[];
   const getters = names.map((name) => [name, { get: () => read()[name], enumerable: true }]);

@@ -40,7 +40,10 @@ export const memcached: Backend = {
   },
 };
 
-/** The client keeps the words of an answer. A server that is full answers so, and hangs up. */
+/**
+ * Whether the server sent this error over a working connection. The client keeps the words of an answer in `cmdTokens`.
+ * "Too many open connections" does not count, since the server then hangs up.
+ */
 function isAnswer(error: unknown): boolean {
   const { cmdTokens, message } = Object(error);
   return cmdTokens !== undefined && !/Too many open connections/.test(message);

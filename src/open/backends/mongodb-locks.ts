@@ -40,13 +40,13 @@ export class MongoLocks implements MongoCollection, Probe {
     this.#collection = collection;
     this.#connectTimeout = connectTimeout;
     const slot: PooledConnection = {
-      // Requests that have just got their places go first. Otherwise one of them would get the new connection.
+      // Requests that have just got their slots go first. Otherwise one of them would get the new connection.
       open: () => new Promise((resolve) => setImmediate(resolve)),
       ping: () => this.#hello(),
       judge: (error) => (this.isAnswer(error) ? 'working' : 'broken'),
     };
     const available = countIdle(client);
-    // It at most doubles in one step, since a login costs the server more than a request.
+    // The pool at most doubles in one step, since a login costs the server more than a request.
     this.#pool = new Pool(() => slot, {
       ...generousSizes(client.options.maxPoolSize),
       growth: 1,
@@ -54,7 +54,7 @@ export class MongoLocks implements MongoCollection, Probe {
       connectTimeout,
       available,
     });
-    // The driver keeps its connections while it is idle, so the last place stays, too.
+    // The driver keeps its connections while it is idle, so the pool keeps its last slot, too.
     this.#pool.countLocks(1);
   }
 
@@ -94,7 +94,7 @@ export class MongoLocks implements MongoCollection, Probe {
     await second;
   }
 
-  /** With `directConnection`, the driver stays with a server that is no longer the primary. */
+  /** Rejects unless the server is the primary. With `directConnection`, the driver stays with a former primary. */
   async ping(): Promise<void> {
     const { isWritablePrimary } = await this.#pool.use(() => this.#hello());
     if (isWritablePrimary) return;
@@ -102,7 +102,7 @@ export class MongoLocks implements MongoCollection, Probe {
     throw Object.assign(new Error('the server is not the primary'), fields);
   }
 
-  /** A refused login is an answer too, but leaves no connection. */
+  /** Whether the server sent this error over a working connection. A refused login leaves no such connection. */
   isAnswer(error: unknown): boolean {
     const { name, errorLabels = [] } = Object(error);
     const isFromServer = name === 'MongoServerError' || name === 'MongoWriteConcernError';
@@ -127,7 +127,9 @@ export class MongoLocks implements MongoCollection, Probe {
   }
 }
 
-/** Follows the driver's idle connections. A change stream takes one, and after a failure the driver discards them all. */
+/**
+ * Follows the driver's idle connections. A change stream takes one, and after a failure the driver discards them all.
+ */
 function countIdle(client: MongoClient): () => number {
   const idle = new Set<string>();
   const idOf = (event: { address: string; connectionId: unknown }) =>

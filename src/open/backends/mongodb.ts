@@ -70,7 +70,7 @@ export const mongodb: Backend = {
           connectTimeoutMS: Math.min(timeLimit, Math.max(2 * template.timeout, 2_000)),
           // While there is no primary, the driver connects to each server this often. Its default is twice a second.
           minHeartbeatFrequencyMS: 1_000,
-          // `MongoLocks` paces new connections. A ping that waited for its turn here would get an old one.
+          // `MongoLocks` paces new connections. If the driver queued its ping, the ping would get an old connection.
           maxConnecting: 100,
           // Newer drivers would try each refused connection three times.
           ...('maxAdaptiveRetries' in unused.options && { maxAdaptiveRetries: 0 }),
@@ -116,7 +116,7 @@ interface Topology {
 }
 
 /**
- * The driver first asks the server to end its sessions, and would wait for a silent one for a minute.
+ * Closes the client. The driver first asks the server to end its sessions, and would wait a minute for a silent server.
  *
  * @param timeLimit after how many milliseconds the connections are closed anyway. The server ends idle sessions itself.
  */
@@ -128,7 +128,10 @@ async function close(client: MongoClient, timeLimit: number): Promise<void> {
   });
 }
 
-/** The locks work without the index, which only deletes unused documents. A migration may have created it. */
+/**
+ * Rethrows an error from creating the index, unless a permission is missing or a conflicting index exists, perhaps from
+ * a migration. The locks work without the index, which only deletes unused documents.
+ */
 function unlessHarmless(error: unknown): void {
   const harmless = ['Unauthorized', 'IndexOptionsConflict', 'IndexKeySpecsConflict'];
   // Atlas has a code of its own for all its refusals, and says in words that a permission is missing.

@@ -15,7 +15,7 @@ export interface MysqlSettings {
   readonly allowPublicKeyRetrieval: boolean;
   /** Reads the certificates. */
   readonly readTls: () => MysqlTls;
-  /** That of the store, in milliseconds. */
+  /** The store's time limit for one answer, in milliseconds. */
   readonly timeout: number;
 }
 
@@ -47,8 +47,8 @@ export class MysqlConnection implements SqlConnection {
   }
 
   /**
-   * The server's greeting decides about TLS. mysql2 would hang up if it lacks TLS, and a hundred connections that end in
-   * the handshake make the server block the whole host (`max_connect_errors`).
+   * The server's greeting decides about TLS. mysql2 would hang up if it lacks TLS, and a hundred connections that end
+   * in the handshake make the server block the whole host (`max_connect_errors`).
    */
   async open(onClosed: () => void): Promise<void> {
     const { createConnection, address, config, allowPublicKeyRetrieval, readTls } = this.#settings;
@@ -76,8 +76,9 @@ export class MysqlConnection implements SqlConnection {
   }
 
   /**
-   * Also limits the time of statements, which would otherwise outlive their connection. The store repeats a statement
-   * that has met a locked row. Only MariaDB can end a write that is slow for another reason, and reads the comment.
+   * Pings by setting time limits for statements, which would otherwise outlive their connection. The store repeats a
+   * statement that has met a locked row. Only MariaDB can end a write that is slow for another reason, so that setting
+   * is in an SQL comment that only MariaDB reads.
    *
    * Turns autocommit on, since the server's default may be off.
    */

@@ -13,7 +13,7 @@ export interface LoginSettings {
   readonly config: ClientConfig & { readonly host: string; readonly port: number };
   /** Reads the certificates, and returns the TLS options to try, in their order. */
   readonly readTls: () => Ssl[];
-  /** In milliseconds. Undefined if the URL sets its own. */
+  /** The session's `lock_timeout`, in milliseconds. Undefined if the URL sets its own. */
   readonly lockTimeout: number | undefined;
 }
 
@@ -41,7 +41,7 @@ export class PostgresLogin {
   }
 
   /**
-   * A client that is not connected yet. It is for notifications, or to cancel.
+   * Creates a client for notifications or for a cancel request, without connecting it.
    *
    * @param isSecure whether to use TLS, if that is optional. Default: as in the last login.
    */
@@ -51,7 +51,7 @@ export class PostgresLogin {
     return this.#create({ ssl: (!isPlain && options.find(Boolean)) || false });
   }
 
-  /** @param newSocket gives the socket for each try, and closes that of the try before. */
+  /** @param newSocket returns a socket for each try, and closes the previous socket. */
   async logIn(newSocket: () => Socket): Promise<Client> {
     const options = this.#settings.readTls();
     const first = clock.monotonic() < this.#swappedUntil ? 1 : 0;
@@ -86,7 +86,7 @@ export class PostgresLogin {
     return new Client({ ...config, lock_timeout: this.#lockTimeout, ...more });
   }
 
-  /** If the server has no TLS, the login goes on over the same connection. pg would hang up. */
+  /** Asks for TLS. If the server has none, the login goes on over the same connection, whereas pg would hang up. */
   async #preferTls(socket: Socket, options: ConnectionOptions): Promise<Socket> {
     const { host, port } = this.#settings.config;
     socket.setNoDelay().connect(port, host).write(sslRequest);
@@ -102,7 +102,7 @@ export class PostgresLogin {
   }
 }
 
-/** pg connects each socket that it gets, and waits for the event. */
+/** Makes `connect` only emit its event, since pg connects each socket that it gets, and waits for that event. */
 function alreadyConnected(socket: Socket): Socket {
   socket.connect = () => {
     queueMicrotask(() => socket.resume().emit('connect'));

@@ -28,7 +28,7 @@ export interface RedisSettings {
   readonly database: number;
   readonly tls: TlsOf;
   readonly nodes: KnownNodes;
-  /** That of the store, in milliseconds. */
+  /** The store's time limit for one answer, in milliseconds. */
   readonly timeout: number;
 }
 
@@ -36,17 +36,17 @@ export interface RedisSettings {
 const pingInterval = 2_000;
 
 /**
- * In each turn of the event loop, node-redis writes only until its socket has this many bytes. The default, 16 KiB in
+ * In each pass of the event loop, node-redis writes only until its socket has this many bytes. The default, 16 KiB in
  * Node.js 20, is some 60 requests: too few for a busy process, whose attempts would pile up.
  */
 const highWaterMark = 2 ** 20;
 
-/** Makes one attempt to connect. */
+/** Tries once to connect to a server, to a cluster, or through sentinels. */
 export class RedisClients {
   readonly #redis: Redis;
   readonly #settings: RedisSettings;
   readonly #context: ClientContext;
-  /** All sockets listen to it. Closing a client does not close those that are still connecting or logging in. */
+  /** Closes all sockets. Closing a client does not close the sockets that are still connecting or logging in. */
   readonly #sockets = new SocketSignal();
   #state: 'connecting' | 'connected' | 'closed' = 'connecting';
 
@@ -133,7 +133,7 @@ export class RedisClients {
     });
   }
 
-  /** Uses a connection of its own. */
+  /** Returns a function that sends commands to this node, over a new connection that it closes afterwards. */
   #asking(node: Host, login: Credentials): Ask {
     return async (...commands) => {
       const socket = { ...node, ...this.#socket(node.host), reconnectStrategy: giveUp };
@@ -163,7 +163,10 @@ export class RedisClients {
     return client;
   }
 
-  /** See `pingWhenReady`. With a password or a database, a command is waiting anyway. */
+  /**
+   * Whether a full server could crash the process. node-redis 4 crashes if the server's error arrives while no command
+   * is waiting for a reply. With a password or a database, AUTH or SELECT is waiting.
+   */
   get #mayCrash(): boolean {
     const { database, login } = this.#settings;
     const isVersion4 = !this.#redis.createSentinel;
@@ -174,7 +177,10 @@ export class RedisClients {
     return protocolOf(this.#settings.url);
   }
 
-  /** A request in the offline queue would be sent behind a SELECT that the server may refuse, and so to database 0. */
+  /**
+   * The options for connections that carry locks. The offline queue is off: a queued request would be sent behind a
+   * SELECT that the server may refuse, and so to database 0.
+   */
   get #options() {
     return {
       ...unannounced,
@@ -207,7 +213,7 @@ export class RedisClients {
   }
 }
 
-/** Before 4.6, node-redis passes no cause, and takes false for a pause of no time. */
+/** A strategy that never reconnects. Before 4.6, node-redis passes no cause, and takes false for a pause of 0 ms. */
 function giveUp(_retries: number, cause: unknown): false | Error {
   return cause === undefined && new Error('not connected');
 }

@@ -1,6 +1,6 @@
 /**
- * Finds a node of a cluster, or a sentinel, that answers. node-redis asks one after the other, and would wait forever for
- * one that is silent.
+ * Finds a node of a cluster, or a sentinel, that answers. node-redis asks one after the other, and would wait forever
+ * for one that is silent.
  */
 import { clock } from '../../base/clock.js';
 import { type Host, hostAndPort } from '../hosts.js';
@@ -45,13 +45,13 @@ export class KnownNodes {
   readonly #grace: number;
   #learned: Topology = { nodes: [], ids: [] };
 
-  /** @param timeout that of the store, in milliseconds. A silent node must cost only a part of it. */
+  /** @param timeout the store's time limit, in milliseconds. A silent node must cost only a part of it. */
   constructor(named: readonly Host[], timeout: number) {
     this.#named = named;
     this.#grace = Math.min(250, timeout / 5);
   }
 
-  /** Those of the URL first. */
+  /** All known nodes, beginning with the nodes that the URL names. */
   get all(): Host[] {
     const hosts = new Map(this.#named.map((host) => [hostAndPort(host), host]));
     for (const host of this.#learned.nodes) {

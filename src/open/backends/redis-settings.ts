@@ -59,7 +59,7 @@ export function tlsOf(url: StoreUrl): () => TlsOf {
   };
 }
 
-/** If parameters disagree, the certificate is checked. */
+/** Whether to check the server's certificate. If parameters disagree, it is checked. */
 function isChecked({ scheme, parameters }: StoreUrl): boolean {
   const values = Object.fromEntries(
     Object.entries(parameters).map(([name, value]) => [name, value?.toLowerCase()]),
@@ -76,8 +76,8 @@ function isSecure({ scheme }: StoreUrl): boolean {
 }
 
 /**
- * The logins to try. A single word before the `@` is a password for redis-cli, but for node-redis it is a user who needs
- * no password.
+ * The logins to try. A single word before the `@` is a password for redis-cli, but for node-redis it is a user who
+ * needs no password.
  */
 export function loginsOf({ credentials }: StoreUrl): readonly Credentials[] {
   const { username, password } = credentials;
@@ -86,7 +86,7 @@ export function loginsOf({ credentials }: StoreUrl): readonly Credentials[] {
   return [{ password: username }, { username, password: 'none' }];
 }
 
-/** The option of node-redis. Version 2 of the protocol needs no HELLO, which node-redis 6 sends otherwise. */
+/** The `RESP` option of node-redis. Version 2 of the protocol needs no HELLO, which node-redis 6 sends otherwise. */
 export function protocolOf({ parameters }: StoreUrl): { RESP?: 2 } {
   return parameters.protocol === '2' ? { RESP: 2 } : {};
 }

@@ -66,7 +66,7 @@ const sentinel: Scheme = {
   hidden: 'sentinel_username sentinel_password',
 };
 
-/** The scheme itself, which refuses the parameters for TLS, and the same with TLS. */
+/** Returns two schemes: the plain one, which refuses the parameters for TLS, and its variant with TLS. */
 function plainAndSecure(plain: Scheme): Scheme[] {
   const secured = (text: string) => text.replace(/^redis|^valkey/, '$&s');
   const [name, ...aliases] = plain.names;
@@ -88,7 +88,7 @@ export const redis: Backend = {
   async load(url, { prefix, ttl, timeout, owner }) {
     const [database, readTls] = [databaseOf(url), tlsOf(url)];
     const { RedisStore } = await import('../../stores/redis/index.js');
-    /** Its client gets no blocking commands, and is replaced if its connection is dead. */
+    /** Reports no obstacle: Dlock's own client gets no blocking commands, and is replaced if its connection is dead. */
     class OwnRedisStore extends RedisStore {
       override get obstacle(): undefined {
         return undefined;
@@ -168,7 +168,7 @@ function probeOfCluster(store: LockStore, cluster: RedisClient & Cluster): Probe
   };
 }
 
-/** Redis names the kind of an error by its first word. The second answer comes from a server that has no password. */
+/** Redis answers a wrong password with WRONGPASS. A server that has no password answers with an ERR about AUTH. */
 function isRefusedLogin(error: unknown): boolean {
   return [...causesOf(error)].some((each) => /^(WRONGPASS|ERR .*AUTH)/.test(reasonOf(each)));
 }

@@ -1,7 +1,10 @@
 /** Closes sockets that a client has created, and does not give access to. */
 
 export class SocketSignal {
-  /** For the option `signal` of a socket. It is never aborted: Node.js would connect a later socket anyway, and can crash. */
+  /**
+   * For the option `signal` of a socket. It is never aborted: Node.js would connect a later socket anyway, and can
+   * crash.
+   */
   readonly signal: AbortSignal = new AbortController().signal;
   /** Node.js 20 leaves a listener on the signal for each closed socket. An open socket keeps its own listener alive. */
   #listeners: WeakRef<() => void>[] = [];

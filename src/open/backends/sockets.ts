@@ -1,4 +1,6 @@
-/** The sockets of SQL connections. Dlock opens them itself, so that it can negotiate TLS and close them in any state. */
+/**
+ * The sockets of SQL connections. Dlock opens them itself, so that it can negotiate TLS and close them in any state.
+ */
 import { Socket } from 'node:net';
 
 /** A socket that is not connected yet. It does not keep the process alive, and its errors do not end it. */

@@ -45,7 +45,10 @@ export class SqlPool<Connection extends SqlConnection> extends Pool<Connection> 
   }
 }
 
-/** In milliseconds. Undefined means the default, as does 0 in the URL; elsewhere, that means no limit. */
+/**
+ * The URL's `connect_timeout` in milliseconds, or undefined for the default. A value of 0 also selects the default,
+ * although other clients read it as no limit.
+ */
 function connectTimeoutOf({ parameters }: StoreUrl): number | undefined {
   const { connect_timeout: seconds = '0' } = parameters;
   if (/^\d{1,6}$/.test(seconds)) return 1_000 * Number(seconds) || undefined;

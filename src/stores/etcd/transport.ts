@@ -36,15 +36,18 @@ export class NoAnswer extends Error {
 /** After a stream was refused, no other one to that endpoint is opened for this many milliseconds. */
 const streamPause = 1_000;
 
-/** Half of them serve the attempts in flight, and as many that have just timed out. Held leases need the others. */
+/**
+ * The pool's maximum size. Half of the connections serve the attempts in flight, and as many attempts that have just
+ * timed out. Held leases need the other half.
+ */
 const maxConnections = 256;
 
-/** The way to one endpoint. */
+/** Sends requests and opens streams to one endpoint of etcd. */
 export class Transport {
   readonly pool: Pool<HttpConnection>;
   readonly #origin: string;
   readonly #tls: EtcdTls;
-  /** `until` is by the monotonic clock. */
+  /** Why the last stream was refused, and until when new streams fail with that error, by the monotonic clock. */
   #streamFailure: { readonly cause: unknown; readonly until: number } | undefined;
 
   /** @param tls is read for each new connection. */

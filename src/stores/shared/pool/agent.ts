@@ -1,4 +1,6 @@
-/** A pooled connection for HTTP is an agent with one socket. It connects again if a proxy hangs up after each answer. */
+/**
+ * A pooled connection for HTTP is an agent with one socket. It connects again if a proxy hangs up after each answer.
+ */
 import type { Agent } from 'node:http';
 
 export const oneSocket = { keepAlive: true, maxSockets: 1 };

@@ -19,8 +19,8 @@ export interface PooledConnection {
 
 /**
  * - `working`: the server has answered with the error, and would give the same answer on a new connection.
- * - `outdated`: the server has answered with the error, but a new connection may do better. It may lead to the successor
- *   of a server that takes no writes, and its session has the latest privileges and settings.
+ * - `outdated`: the server has answered with the error, but a new connection may do better. It may lead to the
+ *   successor of a server that takes no writes, and its session has the latest privileges and settings.
  * - `broken`: the connection has failed.
  */
 export type Verdict = 'working' | 'outdated' | 'broken';

@@ -1,10 +1,10 @@
 /**
- * A pool of connections that does not make a sick server sicker.
+ * A pool of connections that avoids adding load to a server that is stalled or full.
  *
- * The pools of pg, mysql2 and the other clients do not serve. They open a connection for each request that finds the
+ * The pools of pg, mysql2 and the other clients are unsuitable. They open a connection for each request that finds the
  * others busy, so they grow fastest while the server is stalled. They tie that request to the new connection, and fail
  * it if the server refuses, although the other connections work. And they close the last connection of a holder, which
- * a full server does not give back. This pool has these rules:
+ * cannot reconnect to a full server. This pool has these rules:
  *
  * 1. A request gets only a connection that has answered recently. The pool pings a new connection first, and also one
  *    that was silent for a long time, or has been idle since another one got stuck or failed.
@@ -28,16 +28,19 @@ import { nextRescue, Renewals } from './renewals.js';
 import type { PoolSettings } from './settings.js';
 import { Waiters } from './waiters.js';
 
-/** An outdated connection is replaced only at this age, in milliseconds: the next may do no better. */
+/** An outdated connection is replaced only at this age, in milliseconds, since its replacement may do no better. */
 const minAgeToReplace = 1_000;
 
-/** For how many milliseconds a refusal also fails the attempts that were waiting in the core's line. */
+/** For how many milliseconds a refused connection also fails new requests, which the core had been holding back. */
 const refusalSharedFor = 20;
 
 /** By how many connections renewals may take the pool beyond its limit, while the others are silent. */
 const extraForRenewals = 2;
 
-/** After how many milliseconds, at most, a login gets a second one. So a job does not wait for that of `expectLock`. */
+/**
+ * After how many milliseconds, at most, the pool starts a second login beside a login that hangs. So a job is not
+ * delayed if the login that `expectLock` started for it hangs.
+ */
 const slowestLogin = 2_500;
 
 export class Pool<Connection extends PooledConnection> {
@@ -45,21 +48,24 @@ export class Pool<Connection extends PooledConnection> {
   readonly #settings: PoolSettings;
   readonly #timers: TimerKind;
   readonly #members = new Set<Member<Connection>>();
-  /** The most recently used one is last, so that spare ones stay idle. */
+  /** The idle connections. The most recently used is last and is lent first, so that spare connections stay idle. */
   #idle: Member<Connection>[] = [];
   readonly #waiters = new Waiters<Member<Connection>>();
   readonly #refusals = new Refusals();
   readonly #renewals = new Renewals();
   readonly #growthAlarm = outsideCallers(() => new Alarm(() => this.#serve()));
   #shrinkAlarm: Alarm | undefined;
-  /** How many locks the process holds or waits for, and when one last came, went or was expected, by the clock of leases. */
+  /** How many locks the process holds or waits for. */
   #locks = 0;
+  /** When a lock was last expected, or the number of locks changed other than by a loss. By the clock of leases. */
   #countedAt = -Infinity;
   /** Whether the pool has closed its last connection because that was idle, and no login has ended since. */
   #isResting = false;
-  /** The times are those of the monotonic clock. */
+  /** When the pool last closed a connection for being idle, by the monotonic clock. */
   #shrunkAt = -Infinity;
+  /** When the pool last pinged an idle connection, by the monotonic clock. */
   #pingedAt = -Infinity;
+  /** Until when requests fail with the last refusal instead of waiting, by the monotonic clock. */
   #refusesUntil = -Infinity;
   #isClosed = false;
 
@@ -79,8 +85,8 @@ export class Pool<Connection extends PooledConnection> {
   }
 
   /**
-   * How many connections it has, or can get in its next step. A store sends about that many attempts at once: enough to
-   * make the pool grow, and so few that a renewal does not wait long behind them.
+   * How many connections the pool has, or can get in its next step. A store sends about that many attempts at once:
+   * enough to make the pool grow, and so few that a renewal does not wait long behind them.
    */
   get capacity(): number {
     const { baseSize, maxSize } = this.#settings;
@@ -94,12 +100,12 @@ export class Pool<Connection extends PooledConnection> {
     return this.#count('idle', 'busy');
   }
 
-  /** See `obstacle` of a store. */
+  /** Why requests may get no connection at the moment, if the pool knows. The error of a timeout quotes this. */
   get obstacle(): string | undefined {
     const { last } = this.#refusals;
     const isBusy = this.#count('busy') > 0;
     if (last && !isBusy) return `the last connection error was: ${reasonOf(last.cause)}`;
-    // A stalled server keeps them busy, too.
+    // A stalled server also keeps all connections busy, so blame the pool only while the server answers.
     const isAnswering = this.#waiters.answers > 0 && !this.#hasGotStuck(-Infinity);
     return isBusy && isAnswering && this.#waiters.length > 0
       ? 'all connections of the pool are busy'
@@ -116,23 +122,33 @@ export class Pool<Connection extends PooledConnection> {
     this.#waiters.rejectAll(error);
   }
 
-  /** See `ConnectionHints`. */
+  /**
+   * Counts the locks that the process holds or waits for. While there are any, the pool keeps a connection open.
+   *
+   * @param cause `lost` if no release follows, so that no connection is kept for it.
+   */
   countLocks(change: 1 | -1, cause?: 'lost'): void {
     this.#shrink();
     this.#locks += change;
     if (cause !== 'lost') this.#countedAt = now();
   }
 
-  /** See `ConnectionHints`. The job's own request reports a failure. */
+  /**
+   * Prepares for a job that will ask for a lock in a few seconds: a resting pool logs in ahead of time. A failure is
+   * ignored, since the job's own request will report it.
+   */
   expectLock(): void {
     this.#shrink();
     this.#countedAt = now();
     if (!this.#isResting || this.#isClosed || this.#count('opening') > 0) return;
-    // The connection may die before the job is due.
+    // The connection may die before the job is due, so the job's request must ping it first.
     void outsideCallers(() => this.#open()).then(() => this.#idle[0]?.doubt());
   }
 
-  /** See `ConnectionHints`. A login that hangs is an outage, in which callers keep to their `wait`. */
+  /**
+   * Whether the pool has been idle for so long that its next request needs a login. False once that login hangs: this
+   * is an outage, in which callers keep to their `wait`.
+   */
   isResting(): boolean {
     const hangs = ({ createdAt }: Member<Connection>) =>
       createdAt >= this.#shrunkAt && clock.monotonic() - createdAt > slowestLogin;
@@ -170,7 +186,7 @@ export class Pool<Connection extends PooledConnection> {
       // PostgreSQL confirms a cancelled commit, although no standby has it.
       if (this.#isClosed) throw closed();
       this.#waiters.answers++;
-      // Before the release: with only one request in line, the pool is too small as well.
+      // Grow first: the freed connection could empty the line, although even one waiting request shows a shortage.
       this.#grow('answered');
       this.#release(member);
       return answer;
@@ -181,7 +197,10 @@ export class Pool<Connection extends PooledConnection> {
     }
   }
 
-  /** Never rejects. It takes half of `timeout` at most, since the store may have waited for its releases before. */
+  /**
+   * Closes all connections, and never rejects. Takes half of `timeout` at most, since the store may already have waited
+   * for its releases.
+   */
   close(): Promise<unknown> {
     this.#isClosed = true;
     this.#growthAlarm.cancel();
@@ -207,11 +226,14 @@ export class Pool<Connection extends PooledConnection> {
     return this.#idle.pop();
   }
 
+  /** After how many milliseconds a request or a ping is overdue. An urgent renewal shortens that time. */
   get #grace(): number {
     return Math.min(graceOf(this.#settings.timeout), this.#renewals.rescueDelay / 2);
   }
 
-  /** Whether a request that was sent after this time is overdue. After a failover, the idle connections are dead too. */
+  /**
+   * Whether a request that was sent after this time is overdue. After a failover, the idle connections are dead too.
+   */
   #hasGotStuck(after: number): boolean {
     const overdue = clock.monotonic() - this.#grace;
     const isStuck = ({ state, since }: Member<Connection>) =>
@@ -272,7 +294,10 @@ export class Pool<Connection extends PooledConnection> {
     );
   }
 
-  /** The same for rule 5. */
+  /**
+   * When to open a connection beside the silent ones, because a renewal is waiting or a login hangs. For a renewal, the
+   * pool may exceed `maxSize`. By the monotonic clock; Infinity means not before something changes.
+   */
   #nextRescue(): number {
     const { baseSize, maxSize, connectTimeout } = this.#settings;
     const [working, opening] = [this.size, this.#count('opening')];
@@ -295,10 +320,10 @@ export class Pool<Connection extends PooledConnection> {
       this.#release(member);
       this.#grow('answered');
     } catch (error) {
-      // A login from before the rest says nothing about the server now.
+      // A login that began before the pool was resting says nothing about the server's present state.
       if (member.createdAt >= this.#shrunkAt) this.#isResting = false;
       this.#refusals.refused(error);
-      // An earlier login may have got the server's last place.
+      // An earlier login that is still pending may have got the server's last free connection, and may yet succeed.
       const oldest = [...this.#members].find(({ state }) => state === 'opening');
       if (!this.isConnected && member === oldest) this.#refuseAll(error);
       await this.#drop(member);
@@ -328,7 +353,10 @@ export class Pool<Connection extends PooledConnection> {
     if (!this.#shrinkAlarm) this.#shrink();
   }
 
-  /** A connection may answer after a new one has taken its place. The new one stays while the old ones are silent. */
+  /**
+   * Whether this connection takes the pool beyond `maxSize`, as when a silent connection answers after it was replaced.
+   * Connections that have been silent since before its creation do not count, so a replacement stays while they hang.
+   */
   #isSurplus({ createdAt }: Member<Connection>): boolean {
     const { maxSize } = this.#settings;
     const isAlive = ({ state, since }: Member<Connection>) =>
@@ -356,10 +384,11 @@ export class Pool<Connection extends PooledConnection> {
     const { idleTime, baseSize } = this.#settings;
     while (this.#idle[0]) {
       const present = now();
-      // The last one stays for the locks of this process, and then for the last release.
+      // The last connection stays while this process has locks, and then for the last release.
       const neededAt = this.#locks > 0 ? present : this.#countedAt;
       const keptUntil = this.#idle.length === 1 ? neededAt + idleTime : -Infinity;
-      // With the default ttl, each wave of renewals would come just in time to keep all connections.
+      // Connections beyond `baseSize` close in half the time. Otherwise, with the default ttl, each wave of renewals
+      // would come just in time to keep them all.
       const expiry = this.#idle[0].expiry(this.size > baseSize ? idleTime / 2 : idleTime);
       const left = Math.max(expiry, keptUntil) - present;
       if (left > 0) {
@@ -381,18 +410,19 @@ export class Pool<Connection extends PooledConnection> {
     return alarm;
   }
 
-  /** Never rejects. */
+  /** Closes a connection and removes it from the pool. Never rejects. */
   async #drop(member: Member<Connection>, farewell?: 'goodbye' | 'cancel'): Promise<void> {
     this.#idle = this.#idle.filter((each) => each !== member);
     const closing = member.close(farewell);
-    // Not at once, since the caller may be serving, or may drop further connections.
+    // Serve in a microtask, since the caller may be inside `#serve`, or may drop further connections.
     void Promise.resolve().then(() => this.#serve());
     await closing;
     this.#members.delete(member);
   }
 
   /**
-   * If as many requests wait as the core lets through, more attempts wait in its line. They would fail a few at a time,
+   * Fails all waiting requests. If about `capacity` of them were waiting, the core is probably holding back more
+   * attempts, so the pool briefly fails new requests too. Otherwise those attempts would fail a few at a time,
    * with a pause in between, and most of them would time out without learning why.
    */
   #refuseAll(error: unknown): void {

@@ -12,18 +12,19 @@ const goodbyeTime = 1_000;
 export class Member<Connection extends PooledConnection> {
   readonly connection: Connection;
   state: State = 'opening';
-  /** By the monotonic clock, as is `since`. */
+  /** When the pool began to open the connection, by the monotonic clock. */
   readonly createdAt = clock.monotonic();
-  /** Since when it has been opening, idle, or busy. */
+  /** Since when the connection has been opening, idle, or busy, by the monotonic clock. */
   since = this.createdAt;
   /**
-   * When its last request or ping was sent. An answer may be that old, if the process was frozen. Both times are by the
+   * When the last request or ping was sent. Its answer may be that old, if the process was frozen. The time is by the
    * clock of leases, which includes a freeze.
    */
   #sentAt = NaN;
+  /** When the last answer was read, by the clock of leases. */
   #answeredAt = NaN;
   #isDoubted = false;
-  /** How many requests it has been given. */
+  /** How many requests the connection has been given. */
   uses = 0;
   readonly #connectTimeout: number;
   #login: Promise<unknown> | undefined;
@@ -38,7 +39,7 @@ export class Member<Connection extends PooledConnection> {
     return this.state === 'closing';
   }
 
-  /** Whether it has answered recently, and no other connection has failed since. */
+  /** Whether the connection needs no ping: it has answered recently, and has not been doubted since. */
   get isTrusted(): boolean {
     return !this.#isDoubted && now() <= this.#sentAt + longestSilence;
   }
@@ -47,12 +48,17 @@ export class Member<Connection extends PooledConnection> {
     this.#isDoubted = true;
   }
 
-  /** When it will have been idle for `idleTime` milliseconds, or silent for too long. By the clock of leases. */
+  /**
+   * When the connection will have been idle for `idleTime` milliseconds, or silent too long. By the clock of leases.
+   */
   expiry(idleTime: number): number {
     return Math.min(this.#answeredAt + idleTime, this.#sentAt + longestSilence);
   }
 
-  /** A login alone proves nothing: a pooler such as PgBouncer accepts it, and then keeps the first statement waiting. */
+  /**
+   * Logs in, and then pings. A login alone proves nothing: a pooler such as PgBouncer accepts it, and then keeps the
+   * first statement waiting.
+   */
   open(onClosed: () => void): Promise<unknown> {
     this.#login = Promise.resolve(this.connection.open?.(onClosed));
     const answered = this.#login.then(() => this.isClosing || this.#ping());
@@ -84,7 +90,11 @@ export class Member<Connection extends PooledConnection> {
     this.#isDoubted = false;
   }
 
-  /** Never rejects. @param farewell what to tell the server first. Only the first call counts. */
+  /**
+   * Closes the connection, and never rejects. Only the first call counts.
+   *
+   * @param farewell what to tell the server first.
+   */
   close(farewell?: 'goodbye' | 'cancel'): Promise<void> {
     this.state = 'closing';
     this.#closing ??= this.#say(farewell)

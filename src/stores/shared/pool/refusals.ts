@@ -10,7 +10,7 @@ const longPause = 5_000;
 
 export class Refusals {
   #pauses = newPauses();
-  /** `at` is by the monotonic clock. */
+  /** The last refusal, its time by the monotonic clock, and the pause that follows if the pool has no connection. */
   #last: { readonly cause: unknown; readonly at: number; readonly pause: number } | undefined;
 
   /** The last refusal, unless the server has accepted a connection since. */
@@ -28,7 +28,12 @@ export class Refusals {
     this.#last = { cause, at: clock.monotonic(), pause: this.#pauses.next().value };
   }
 
-  /** @param since when the pool began to open the connection. If that was before the refusal, it may have got the last place. */
+  /**
+   * Forgets the last refusal, unless the accepted login began before it. If login A takes the server's last free
+   * connection, B is refused, and then A completes, the server is still full.
+   *
+   * @param since when the pool began to open the accepted connection, by the monotonic clock.
+   */
   accepted(since: number): void {
     if (!this.#last || since < this.#last.at) return;
     this.#last = undefined;

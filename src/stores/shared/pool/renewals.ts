@@ -4,6 +4,8 @@ import type { PooledConnection } from './connection.js';
 import type { Member } from './member.js';
 
 /**
+ * For how many milliseconds a renewal waits for a silent connection or login, before it may get another connection.
+ *
  * A renewal is due after a third of the ttl, and gives up after another third. The next try must succeed in the last
  * third, even if one login hangs. The lower limit is for `release({ after })`, which may extend by a few milliseconds.
  */
@@ -36,7 +38,7 @@ export function nextRescue(
 
 /** The renewals that have begun since a pool last got an answer. */
 export class Renewals {
-  /** For each patience: when the last renewal with it gives up, by the monotonic clock. */
+  /** Maps each rescue delay to the time when the last renewal with that delay gives up, by the monotonic clock. */
   readonly #ends = new Map<number, number>();
 
   add(ttl: number): void {
@@ -48,7 +50,7 @@ export class Renewals {
     if (this.#ends.size > 0) this.#ends.clear();
   }
 
-  /** That of the most urgent one. Infinity if there is none. */
+  /** For how many milliseconds the most urgent renewal may wait for a silent connection. Infinity without a renewal. */
   get rescueDelay(): number {
     let least = Infinity;
     for (const [rescueDelay, end] of this.#ends) {

@@ -1,25 +1,26 @@
 /** How a pool grows and shrinks, for each kind of server. Times are in milliseconds. */
 
 export interface PoolSettings extends PoolSizes {
-  /** That of the store. */
+  /** The store's time limit for one answer, in milliseconds. */
   readonly timeout: number;
-  /** For connecting, logging in and the first ping together. */
+  /** The time limit for connecting, logging in and the first ping together, in milliseconds. */
   readonly connectTimeout: number;
   /** If a client owns the real connections: how many of them are idle. The pool keeps no more idle ones than that. */
   readonly available?: () => number;
 }
 
 interface PoolSizes {
-  /** How many connections waiting requests get, one after the other, even if the server answers only pings. */
+  /** Up to this size, the pool opens connections for waiting requests one by one, even if only pings are answered. */
   readonly baseSize: number;
-  /** For how long requests keep waiting for busy connections, before they get another one of the usual number. */
+  /** For how many milliseconds requests wait for busy connections, before the pool grows towards `baseSize`. */
   readonly growthDelay: number;
-  /** After how many answers, while requests keep waiting, the pool grows beyond its usual size. */
+  /** After how many answers, while requests keep waiting, the pool grows beyond `baseSize`. */
   readonly lastingLoad: number;
-  /** How many connections it then opens at once, for each that works. */
+  /** How many connections the pool opens at once under a lasting load, for each connection that works. */
   readonly growth: number;
+  /** The limit on connections. The pool exceeds it only for a renewal, while the other connections are silent. */
   readonly maxSize: number;
-  /** After how long an idle connection is closed. Beyond the usual number, it is half as long. */
+  /** After how many milliseconds an idle connection is closed. Beyond `baseSize`, it takes half as long. */
   readonly idleTime: number;
 }
 
@@ -32,7 +33,9 @@ export function sqlSizes(maxSize: number): PoolSizes {
 }
 
 /**
- * Other servers take thousands of connections, so each request may have one, up to `maxSize`, if the server answers pings.
+ * MongoDB, DynamoDB and etcd take thousands of connections, so each request may have its own, up to `maxSize`, if the
+ * server answers pings.
+ *
  * Some requests hang although the server works: in MongoDB behind a transaction, and in etcd after an election. They
  * must not hold up renewals.
  */

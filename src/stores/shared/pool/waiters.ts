@@ -4,7 +4,7 @@ import { clock, type TimerKind } from '../../../base/clock.js';
 import { TimeLimit } from '../../../base/time-limit.js';
 
 interface Wait {
-  /** In milliseconds. */
+  /** For how many milliseconds the request may wait for a connection. */
   readonly timeout: number;
   readonly signal: AbortSignal | undefined;
   readonly timers: TimerKind;
@@ -15,7 +15,7 @@ interface Wait {
 interface Waiter<Member> {
   resolve(member: Member): void;
   reject(error: unknown): void;
-  /** Stops its timer and its listener. */
+  /** Stops the request's timer and its abort listener. */
   end(): void;
 }
 
