@@ -30,16 +30,16 @@ const requiring = (feature: Feature, chapter: Case[]): Case[] =>
 
 /** Fast cases, which run one after the other. */
 const quick: Record<string, Case[]> = {
-  Basics: basics,
-  'Names and arguments': names,
+  'Acquiring and releasing': basics,
+  'Unusual names and ttls': names,
 };
 
 /** Slow cases, which wait for locks to expire. They run in parallel. */
 const slow: Record<string, Case[]> = {
-  'Expiry and deadline': expiry,
-  Extension: extension,
+  Expiry: expiry,
+  Extending: extension,
   'Repeated requests': repeats,
-  'Many connections': connections,
+  'Concurrent requests': connections,
   Waiting: waiting,
   Watching: watching,
   'Queue of waiting processes': requiring('queue', fairness),
@@ -72,6 +72,7 @@ export function testStore(subject: StoreUnderTest): void {
   if (cases !== 'all' && cases !== 'essential')
     throw new RangeError(`cases is 'all' or 'essential', not ${JSON.stringify(cases)}`);
   assertKnown(Object.keys(skip));
+  const skipReasons = byCurrentTitle(skip);
 
   describe(name, () => {
     let fixture: StoreFixture;
@@ -93,7 +94,8 @@ export function testStore(subject: StoreUnderTest): void {
       await fixture?.close?.();
     });
     const declareCase = ({ title, run, requires = [] }: Case) => {
-      const reason = skip[title] || missingFeature(requires, { ...features, watch: watch ?? true });
+      const reason =
+        skipReasons[title] || missingFeature(requires, { ...features, watch: watch ?? true });
       test(title, { skip: reason ?? false, timeout: 240_000 }, async (t) => {
         // The store does not exist yet when the cases are declared, so only a running case can look at it.
         const options = { step, fence, watch: watch ?? Boolean(fixture.store.watch) };
@@ -110,11 +112,15 @@ export function testStore(subject: StoreUnderTest): void {
         describe(heading, { concurrency }, () => selected.forEach(declareCase));
       }
     };
-    test('the store has acquireShared if the option `sharing` says so, and only then', () => {
-      assert.equal(fixture.store.acquireShared !== undefined, sharing !== false, 'sharing');
+    test('the option `sharing` says whether the store has acquireShared', () => {
+      assert.equal(
+        fixture.store.acquireShared !== undefined,
+        sharing !== false,
+        'pass `sharing` to testStore if, and only if, the store has acquireShared',
+      );
     });
     declare(quick, 1);
-    describe('Cases that take time', { concurrency: true }, () => declare(slow, 4));
+    describe('Slow cases, run in parallel', { concurrency: true }, () => declare(slow, 4));
     declare(restarting, 1);
   });
 }
@@ -166,9 +172,19 @@ function checkSubject(subject: StoreUnderTest): void {
 
 function assertKnown(titles: string[]): void {
   const all = Object.values({ ...quick, ...slow, ...restarting }).flat();
-  const known = new Set([...all.map(({ title }) => title), ...formerTitles]);
+  const known = new Set([...all.map(({ title }) => title), ...Object.keys(formerTitles)]);
   const unknown = titles.filter((title) => !known.has(title));
   if (unknown.length > 0) throw new RangeError(`There are no such cases: ${unknown.join('; ')}`);
+}
+
+/** Returns the reasons in `skip`, with those given for a former title also under the current one. */
+function byCurrentTitle(skip: Record<string, string>): Record<string, string> {
+  const reasons = { ...skip };
+  for (const [former, current] of Object.entries(formerTitles)) {
+    const reason = skip[former];
+    if (current && reason) reasons[current] ||= reason;
+  }
+  return reasons;
 }
 
 function contextOf(

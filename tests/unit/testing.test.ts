@@ -66,14 +66,16 @@ test('a test file ends if a filter leaves out all cases', async () => {
 });
 
 test('cases that do not apply are reported as skipped, with the reason', async () => {
-  const { code, output } = await runFiltered('has acquireShared|keeps its place|begins to watch');
+  const { code, output } = await runFiltered(
+    'has acquireShared|keeps its place|never called acquire',
+  );
   assert.equal(code, 0);
   assert.match(output, /keeps its place # SKIP the store has no queue/);
-  assert.match(output, /having asked # SKIP the store has no watch/);
+  assert.match(output, /never called acquire # SKIP the store has no watch/);
 });
 
 test('a store that grants a lock twice fails, even if it stalls and does so only once', async () => {
-  const { code, output } = await runFiltered('nobody has ever held');
+  const { code, output } = await runFiltered('requests gets a new lock');
   assert.equal(code, 1);
   assert.match(output, /2 of 20 were granted/);
 });
@@ -171,8 +173,7 @@ test('a case closes its watches when it ends, even if it fails', async () => {
       };
     },
   });
-  const title =
-    'a lock that was watched before anybody held it is granted to whoever could wait for it';
+  const title = 'acquire with patience grants a new lock, even if it is already watched';
   await run(title, store);
   assert.equal(watches, 0);
   const failing = altered(store, {
@@ -224,9 +225,9 @@ class HastyStore implements LockStore {
 }
 
 const held = {
-  fresh: 'many ask at once for a lock that nobody has ever held: one is granted',
-  released: 'many ask at once for a lock that was released: one is granted',
-  lapsed: 'many ask at once for a lock whose life has ended: one is granted',
+  fresh: 'exactly one of many concurrent requests gets a new lock',
+  released: 'exactly one of many concurrent requests gets a released lock',
+  lapsed: 'exactly one of many concurrent requests gets an expired lock',
 };
 
 describe('a store whose acquire is not atomic', { concurrency: true }, () => {
@@ -243,53 +244,53 @@ type Broken = [what: string, title: string, store: LockStore, restart?: () => Lo
 const broken: readonly Broken[] = [
   [
     'a repeated acquire prolongs the lease',
-    'asked for again by its holder, with a longer ttl, a lock lapses when it would have',
+    'a repeated acquire by the holder keeps the expiry, even with a longer ttl',
     lengthening('acquire'),
   ],
   [
     'a repeated acquireShared prolongs the lease',
-    'asked for again by its holder, with a longer ttl, a lock lapses when it would have',
+    'a repeated acquire by the holder keeps the expiry, even with a longer ttl',
     lengthening('acquireShared'),
   ],
   [
     'an extension returns whether it has changed anything',
-    'an extension that is repeated in the same moment finds the lock ours',
+    'extend returns true for the holder, even if the expiry stays the same',
     tellingChanges(),
   ],
   [
     'an extension revives an expired lease',
-    'an expired lock is nobody’s, also before another takes it: not extended, not released',
+    'extend and release return false for an expired lock, even if nobody has taken it since',
     keepingExpired('extend'),
   ],
   [
     'a release succeeds for an expired lease',
-    'an expired lock is nobody’s, also before another takes it: not extended, not released',
+    'extend and release return false for an expired lock, even if nobody has taken it since',
     keepingExpired('release'),
   ],
   [
     'the first digit of a token is ignored',
-    'tokens that differ in one digit are two holders',
+    'tokens that differ in only one digit are told apart',
     cutting((token) => token.slice(1)),
   ],
   [
     'the last digit of a token is ignored',
-    'tokens that differ in one digit are two holders',
+    'tokens that differ in only one digit are told apart',
     cutting((token) => token.slice(0, -1)),
   ],
   [
     'a release wakes only processes that were refused',
-    'who begins to watch a lock that is held is woken by its release, without having asked',
+    'a release wakes a watcher that began while the lock was held, and never called acquire',
     wakingTheRefused(),
   ],
   [
     'a remaining time is not always reported',
-    'the first behind a promise is always told how long it still lasts, or never',
+    'during a reservation, the next waiter gets retryAfter with every refusal or with none',
     forgettingTheEnd(),
   ],
   ...[
-    'a lock outlives a restart, with its holder, its life and its fence',
-    'a fence outlives its lock and a restart',
-    'those who hold a lock together outlive a restart',
+    'a lock keeps its holder and its fence across a restart, and still expires',
+    'a released lock is free after a restart, and its next fence, if any, is higher',
+    'a shared lock keeps all its holders across a restart',
   ].map(
     (title): Broken => ['a restart empties it', title, new MemoryStore(), () => new MemoryStore()],
   ),

@@ -15,7 +15,7 @@ function assertFenceAsDeclared(fence: number | undefined, isDeclared: boolean): 
 
 export const basics: Case[] = [
   {
-    title: 'a free lock is taken, and free again after the release',
+    title: 'acquire grants a free lock, and release frees it',
     essential: true,
     async run({ store, other, lock }) {
       const lease = await tryAcquire(store, lock);
@@ -31,7 +31,7 @@ export const basics: Case[] = [
     },
   },
   {
-    title: 'two names are independent',
+    title: 'locks with different names are independent',
     async run({ store, other, lock }) {
       const one = await tryAcquire(store, `${lock} one`);
       const two = await tryAcquire(other, `${lock} two`);
@@ -43,7 +43,7 @@ export const basics: Case[] = [
     },
   },
   {
-    title: 'a second holder is refused, and that changes neither the holder nor its life',
+    title: 'acquire refuses a second token, and leaves the holder and the expiry unchanged',
     essential: true,
     async run({ store, other, lock, step }) {
       const ttl = 60_000;
@@ -52,32 +52,40 @@ export const basics: Case[] = [
       const remaining: number[] = [];
       for (let attempt = 0; attempt < 5; attempt++) {
         const answer = await other.acquire(lock, thief, 3_600_000);
-        assert.equal(answer.granted, false);
+        assert.equal(answer.granted, false, 'a held lock must be refused');
         if (!answer.granted && answer.retryAfter !== undefined) remaining.push(answer.retryAfter);
       }
-      for (const ms of remaining) assert.ok(ms > 0 && ms <= ttl + 2 * step, `${ms} of ${ttl}`);
+      for (const ms of remaining)
+        assert.ok(
+          ms > 0 && ms <= ttl + 2 * step,
+          `retryAfter must be above 0 and within the ttl of ${ttl} ms, but is ${ms}`,
+        );
       assert.equal(await store.extend(lock, lease.token, ttl), true);
       await lease.release();
     },
   },
   {
-    title: 'taken again at once after a release, ten times',
+    title: 'a lock can be acquired immediately after each release',
     async run({ store, other, lock }) {
       for (let round = 0; round < 10; round++) {
         const lease = await tryAcquire(round % 2 ? store : other, lock);
-        assert.ok(lease, `round ${round}`);
+        assert.ok(lease, `the lock must be free in round ${round}`);
         assert.equal(await lease.release(), true);
       }
     },
   },
   {
-    title: 'released twice: harmless, and the next holder keeps the lock',
+    title: 'a repeated release returns false, and the next holder keeps the lock',
     async run({ store, other, lock }) {
       const first = await tryAcquire(store, lock);
       assert.equal(await first?.release(), true);
       const second = await tryAcquire(other, lock);
       assert.ok(second);
-      assert.equal(await first?.release(), true, 'answers what the first call did');
+      assert.equal(
+        await first?.release(),
+        true,
+        'a second lease.release() must repeat the first result',
+      );
       await first?.[asyncDispose]();
       assert.equal(await store.release(lock, first?.token ?? ''), false);
       await assertTaken(store, lock);
@@ -85,59 +93,63 @@ export const basics: Case[] = [
     },
   },
   {
-    title: 'of many attempts at the same moment one wins',
+    title: 'exactly one of many concurrent calls of tryAcquire gets the lock',
     essential: true,
     async run({ store, other, lock }) {
       const attempts = Array.from({ length: 20 }, (_, index) =>
         tryAcquire(index % 2 ? store : other, lock),
       );
       const leases = (await Promise.all(attempts)).filter((lease) => lease !== null);
-      assert.equal(leases.length, 1);
+      assert.equal(leases.length, 1, 'exactly one caller must get the lock');
       assert.equal(await leases[0]?.release(), true);
     },
   },
   {
-    title: 'a token that holds the lock is granted again, with the same fence',
+    title: 'a repeated acquire by the holder is granted, with the same fence',
     essential: true,
     async run({ store, other, lock, fence }) {
       const first = await store.acquire(lock, 'a'.repeat(32), 60_000);
       const again = await other.acquire(lock, 'a'.repeat(32), 60_000);
-      assert.ok(first.granted && again.granted);
-      assert.equal(again.fence, first.fence);
+      assert.ok(first.granted && again.granted, 'both requests must be granted');
+      assert.equal(again.fence, first.fence, 'the fence must stay the same');
       assertFenceAsDeclared(first.fence, fence);
       assert.equal(await store.release(lock, 'a'.repeat(32)), true);
     },
   },
   {
-    title: 'tokens that differ in one digit are two holders',
+    title: 'tokens that differ in only one digit are told apart',
     async run({ store, other, lock }) {
       const holder = 'c'.repeat(32);
       assert.equal((await store.acquire(lock, holder, 60_000)).granted, true);
       for (const place of [0, 15, 31]) {
         const alike = `${holder.slice(0, place)}d${holder.slice(place + 1)}`;
-        assert.equal((await other.acquire(lock, alike, 60_000)).granted, false, alike);
-        assert.equal(await other.extend(lock, alike, 60_000), false, alike);
-        assert.equal(await other.release(lock, alike), false, alike);
+        assert.equal(
+          (await other.acquire(lock, alike, 60_000)).granted,
+          false,
+          `acquire must refuse ${alike}`,
+        );
+        assert.equal(await other.extend(lock, alike, 60_000), false, `extend must refuse ${alike}`);
+        assert.equal(await other.release(lock, alike), false, `release must refuse ${alike}`);
       }
       assert.equal(await store.release(lock, holder), true);
     },
   },
   {
-    title: 'only the owner extends or releases, and a free lock stays free',
+    title: 'extend and release return false and change nothing, unless the token holds the lock',
     essential: true,
     async run({ store, lock }) {
-      assert.equal(await store.extend(lock, thief, 60_000), false);
-      assert.equal(await store.release(lock, thief), false);
+      assert.equal(await store.extend(lock, thief, 60_000), false, 'only the holder may extend');
+      assert.equal(await store.release(lock, thief), false, 'only the holder may release');
       await assertFree(store, lock);
       const lease = await tryAcquire(store, lock);
-      assert.equal(await store.extend(lock, thief, 60_000), false);
-      assert.equal(await store.release(lock, thief), false);
+      assert.equal(await store.extend(lock, thief, 60_000), false, 'only the holder may extend');
+      assert.equal(await store.release(lock, thief), false, 'only the holder may release');
       await assertTaken(store, lock);
       assert.equal(await lease?.release(), true);
     },
   },
   {
-    title: 'fences strictly grow from holder to holder, or there are none',
+    title: 'each holder gets a higher fence than the last, or none if the store has no fences',
     essential: true,
     async run({ store, other, lock, fence }) {
       let last = 0;
@@ -148,7 +160,7 @@ export const basics: Case[] = [
         if (fence) {
           assert.ok(
             Number.isSafeInteger(lease.fence) && Number(lease.fence) > last,
-            `${lease.fence}`,
+            `the fence must be a safe integer above ${last}, but is ${lease.fence}`,
           );
           last = Number(lease.fence);
         }

@@ -37,7 +37,11 @@ async function assertOnly(
   lock: string,
   winners: readonly string[],
 ): Promise<void> {
-  assert.equal(winners.length, 1, `${winners.length} of ${requests} were granted ${lock} at once`);
+  assert.equal(
+    winners.length,
+    1,
+    `${winners.length} of ${requests} were granted ${lock}, but exactly one must be`,
+  );
   const [winner = ''] = winners;
   for (const connection of connections)
     assert.equal(await connection.extend(lock, winner, long), true);
@@ -46,7 +50,7 @@ async function assertOnly(
 
 export const connections: Case[] = [
   {
-    title: 'many ask at once for a lock that nobody has ever held: one is granted',
+    title: 'exactly one of many concurrent requests gets a new lock',
     essential: true,
     async run({ connections, lock }) {
       for (let round = 0; round < rounds; round++)
@@ -54,7 +58,7 @@ export const connections: Case[] = [
     },
   },
   {
-    title: 'many ask at once for a lock that was released: one is granted',
+    title: 'exactly one of many concurrent requests gets a released lock',
     essential: true,
     async run({ store, connections, lock }) {
       const before = newToken();
@@ -64,14 +68,14 @@ export const connections: Case[] = [
     },
   },
   {
-    title: 'many ask at once for a lock whose life has ended: one is granted',
+    title: 'exactly one of many concurrent requests gets an expired lock',
     essential: true,
     async run({ store, connections, lock, step }) {
       const contest = async (name: string) => {
         assert.equal((await store.acquire(name, newToken(), short)).granted, true);
         let winners: string[] = [];
         await delay(short + 2 * (step - 1));
-        await eventually('somebody is granted', async () => {
+        await eventually('a request gets the expired lock', async () => {
           winners = await contend(connections, name);
           return winners.length > 0;
         });

@@ -8,18 +8,20 @@ import { assertExpires, shortLease } from '../timing.js';
 
 export const expiry: Case[] = [
   {
-    title: 'without renewal: free after the ttl, and never before the deadline of the lease',
+    title: 'a lock that is not renewed expires after its ttl, and no earlier',
     essential: true,
     async run(context) {
       let lease: Lease;
       const take = async () => {
         lease = await shortLease(context.store, context.lock);
       };
-      await assertExpires(context, take, () => assert.ok(!lease.held, 'two held the lock at once'));
+      await assertExpires(context, take, () =>
+        assert.ok(!lease.held, 'the lock must not be granted while the lease is valid'),
+      );
     },
   },
   {
-    title: 'released after it expired, while another holds: the other keeps the lock',
+    title: 'releasing an expired lease does not take the lock from its next holder',
     async run({ store, other, lock }) {
       const lease = await shortLease(store, lock);
       await takeWhenFree(other, lock, thief);
@@ -31,7 +33,7 @@ export const expiry: Case[] = [
     },
   },
   {
-    title: 'an expired lock is nobody’s, also before another takes it: not extended, not released',
+    title: 'extend and release return false for an expired lock, even if nobody has taken it since',
     essential: true,
     async run({ store, other, lock, step }) {
       const token = 'a'.repeat(32);
@@ -43,8 +45,16 @@ export const expiry: Case[] = [
       const longer = short + Math.max(step, 100);
       assert.equal((await store.acquire(last, token, longer)).granted, true);
       await takeWhenFree(other, last, thief);
-      assert.equal(await store.extend(extended, token, 60_000), false, 'it was extended');
-      assert.equal(await store.release(released, token), false, 'it was released');
+      assert.equal(
+        await store.extend(extended, token, 60_000),
+        false,
+        'extend must return false after the expiry',
+      );
+      assert.equal(
+        await store.release(released, token),
+        false,
+        'release must return false after the expiry',
+      );
       await assertFree(other, extended);
       assert.equal(await other.release(last, thief), true);
     },

@@ -6,7 +6,7 @@ import { assertExpires, shortLease } from '../timing.js';
 
 export const extension: Case[] = [
   {
-    title: 'an extension sets the whole ttl from now, up or down, and adds nothing',
+    title: 'extend sets the expiry to ttl from now, even if that shortens the lease',
     essential: true,
     async run({ store, other, lock, step }) {
       const lease = await tryAcquire(store, lock, { ttl: 30_000, renew: false });
@@ -22,7 +22,7 @@ export const extension: Case[] = [
     },
   },
   {
-    title: 'an extension after the expiry fails and creates nothing',
+    title: 'extend does not recreate an expired lock',
     essential: true,
     async run({ store, other, lock }) {
       const lease = await shortLease(store, lock);
@@ -34,7 +34,7 @@ export const extension: Case[] = [
     },
   },
   {
-    title: 'an extension after a theft fails, and the thief notices nothing',
+    title: 'extend fails if another token has taken the lock, and leaves the expiry unchanged',
     essential: true,
     async run({ store, other, lock, step }) {
       const lease = await tryAcquire(store, lock, { ttl: 60_000 });

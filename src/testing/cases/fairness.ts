@@ -18,7 +18,7 @@ async function queueBehindDeadTokens(context: Context, holder = new Validity(Inf
 
 export const fairness: Case[] = [
   {
-    title: 'a lock that was watched before anybody held it is granted to whoever could wait for it',
+    title: 'acquire with patience grants a new lock, even if it is already watched',
     essential: true,
     async run(context) {
       const { store, lock } = context;
@@ -28,7 +28,7 @@ export const fairness: Case[] = [
     },
   },
   {
-    title: 'those who wait are served in the order in which they began to wait',
+    title: 'waiters get the lock in the order in which they joined the queue',
     essential: true,
     async run(context) {
       const { store, other, lock } = context;
@@ -54,7 +54,7 @@ export const fairness: Case[] = [
     },
   },
   {
-    title: 'whoever releases and wants the lock again goes behind those who wait',
+    title: 'a holder that releases and asks again goes to the end of the queue',
     async run(context) {
       const { store, other, lock } = context;
       const served: string[] = [];
@@ -76,7 +76,7 @@ export const fairness: Case[] = [
     },
   },
   {
-    title: 'whoever leaves gives up its place, and the next is served at once',
+    title: 'a waiter that aborts does not block the next waiter',
     essential: true,
     async run(context) {
       const { store, other, lock } = context;
@@ -92,7 +92,7 @@ export const fairness: Case[] = [
     },
   },
   {
-    title: 'those in front died: whoever is behind them is served soon after a release',
+    title: 'a waiter behind dead waiters gets the lock soon after a release',
     async run(context) {
       const { other, lock } = context;
       await watchIfNeeded(context, other);
@@ -105,8 +105,7 @@ export const fairness: Case[] = [
     },
   },
   {
-    title:
-      'those in front died with the holder: whoever is behind them is served soon after its life',
+    title: 'a waiter behind dead waiters gets the lock soon after it expires',
     async run(context) {
       const { other, lock, step } = context;
       await watchIfNeeded(context, other);
@@ -120,7 +119,7 @@ export const fairness: Case[] = [
     },
   },
   {
-    title: 'those in front leave: whoever is first now is served when the life of the holder ends',
+    title: 'a waiter gets the lock soon after it expires, if the waiters ahead have aborted',
     async run(context) {
       const { store, other, lock, step } = context;
       assert.equal((await store.acquire(lock, thief, 60_000)).granted, true);

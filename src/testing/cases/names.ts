@@ -51,7 +51,7 @@ const oddNames = [
 
 export const names: Case[] = [
   {
-    title: 'any text is a name, and different texts are different locks',
+    title: 'any string works as a name, and different strings name different locks',
     essential: true,
     async run({ store, other, lock }) {
       const random = Array.from({ length: 50 }, () => randomBytes(12).toString('latin1'));
@@ -63,14 +63,22 @@ export const names: Case[] = [
         all.map((name) => tryAcquire(patient, name, { ttl: 60_000 })),
       );
       for (const [index, lease] of leases.entries()) {
-        assert.ok(lease, `${JSON.stringify(all[index])} is a lock of its own`);
+        assert.ok(
+          lease,
+          `${JSON.stringify(all[index])} must be granted, since it differs from all other names`,
+        );
         await assertTaken(other, lease.name);
       }
-      for (const lease of leases) assert.equal(await lease?.release(), true, lease?.name);
+      for (const lease of leases)
+        assert.equal(
+          await lease?.release(),
+          true,
+          `release must return true for ${JSON.stringify(lease?.name)}`,
+        );
     },
   },
   {
-    title: 'names that begin with NUL, the library’s own, are locks apart from all others',
+    title: 'names that begin with NUL work, and each names a different lock',
     essential: true,
     async run({ store, other, lock }) {
       const own = ['\0', '\0\0', '\0{a}', '\0\r\n', `\0${lock}`, `\0\0${lock}`];
@@ -80,18 +88,26 @@ export const names: Case[] = [
         assert.equal(
           (await store.acquire(name, token, 60_000)).granted,
           true,
-          JSON.stringify(name),
+          `acquire must grant ${JSON.stringify(name)}`,
         );
       }
       for (const [index, name] of all.entries()) {
         const token = `${index}`.repeat(32);
-        assert.equal(await other.extend(name, token, 60_000), true, JSON.stringify(name));
-        assert.equal(await other.release(name, token), true, JSON.stringify(name));
+        assert.equal(
+          await other.extend(name, token, 60_000),
+          true,
+          `extend must find ${JSON.stringify(name)}`,
+        );
+        assert.equal(
+          await other.release(name, token),
+          true,
+          `release must find ${JSON.stringify(name)}`,
+        );
       }
     },
   },
   {
-    title: 'the shortest life is rounded up to what the store can represent, and ends',
+    title: 'a lock with a ttl of 1 ms is granted, and expires',
     essential: true,
     async run({ store, lock, step }) {
       assert.equal((await store.acquire(lock, 'a'.repeat(32), 1)).granted, true);
@@ -101,7 +117,7 @@ export const names: Case[] = [
     },
   },
   {
-    title: 'the longest life that the store names is possible',
+    title: 'a lock can be acquired and extended for maxTtl, or for ten years without maxTtl',
     essential: true,
     async run({ store, other, lock }) {
       const ttl = store.maxTtl ?? 10 * 365 * 24 * 3_600_000;

@@ -36,7 +36,7 @@ async function assertRefused(store: LockStore, lock: string): Promise<void> {
 
 export const persistence: Case[] = [
   {
-    title: 'a lock outlives a restart, with its holder, its life and its fence',
+    title: 'a lock keeps its holder and its fence across a restart, and still expires',
     essential: true,
     async run({ store, lock, restart }) {
       const expiring = `${lock}, expiring`;
@@ -53,19 +53,23 @@ export const persistence: Case[] = [
     },
   },
   {
-    title: 'a fence outlives its lock and a restart',
+    title: 'a released lock is free after a restart, and its next fence, if any, is higher',
     essential: true,
     async run({ store, lock, fence, restart }) {
       const before = await assertGranted(store, lock, holder);
       assert.equal(await store.release(lock, holder), true);
       const restarted = await restart();
       const after = await assertGranted(restarted, lock, reader);
-      if (fence) assert.ok(Number(after) > Number(before), `${after} after ${before}`);
+      if (fence)
+        assert.ok(
+          Number(after) > Number(before),
+          `the fence must be above ${before}, but is ${after}`,
+        );
       assert.equal(await restarted.release(lock, reader), true);
     },
   },
   {
-    title: 'those who hold a lock together outlive a restart',
+    title: 'a shared lock keeps all its holders across a restart',
     essential: true,
     requires: ['sharing'],
     async run({ store, lock, restart }) {

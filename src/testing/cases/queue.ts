@@ -63,8 +63,17 @@ export async function queueUp(context: Context) {
     [other, second, 1],
   ] as const) {
     const attempt = await each.acquire(lock, token, 60_000, patience);
-    assert.ok(!attempt.granted && Number(attempt.placeFor) >= patience, JSON.stringify(attempt));
-    assert.equal(attempt.ahead, context.watch ? undefined : ahead, 'if it cannot be woken');
+    assert.ok(
+      !attempt.granted && Number(attempt.placeFor) >= patience,
+      `a waiter must be refused with a placeFor of at least ${patience}, but got ${JSON.stringify(attempt)}`,
+    );
+    assert.equal(
+      attempt.ahead,
+      context.watch ? undefined : ahead,
+      context.watch
+        ? 'a store that wakes the waiter must not return `ahead`'
+        : `a store that cannot wake the waiter must return ahead: ${ahead}`,
+    );
   }
 }
 

@@ -19,7 +19,7 @@ const shared: Acquire = async (store, lock, ttl) => {
 
 export const repeats: Case[] = [
   {
-    title: 'asked for again by its holder, with a longer ttl, a lock lapses when it would have',
+    title: 'a repeated acquire by the holder keeps the expiry, even with a longer ttl',
     essential: true,
     async run({ store, other, lock, step }) {
       for (const acquire of store.acquireShared ? [exclusive, shared] : [exclusive]) {
@@ -32,7 +32,7 @@ export const repeats: Case[] = [
     },
   },
   {
-    title: 'an extension that is repeated in the same moment finds the lock ours',
+    title: 'extend returns true for the holder, even if the expiry stays the same',
     essential: true,
     async run({ store, other, lock }) {
       assert.equal((await exclusive(store, lock, long)).granted, true);

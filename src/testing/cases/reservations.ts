@@ -9,24 +9,31 @@ const newcomer = '3'.repeat(32);
 
 export const reservations: Case[] = [
   {
-    title:
-      'a released lock is promised: refused to all but the next, whose lease begins when it asks',
+    title: 'release reserves the lock for the first waiter, whose lease begins when it asks',
     async run(context) {
       const { store, other, lock } = context;
       await queueUp(context);
       const reservation = await releaseToQueue(context);
       reservation.expect((await other.acquire(lock, newcomer, 60_000)).granted, false);
       reservation.expect((await other.acquire(lock, second, 60_000, patience)).granted, false);
-      assert.equal(await store.extend(lock, first, 60_000), false, 'a reservation is not a lease');
+      assert.equal(
+        await store.extend(lock, first, 60_000),
+        false,
+        'extend must return false for a reservation',
+      );
       reservation.expect((await store.acquire(lock, first, 60_000, patience)).granted, true);
-      assert.equal((await store.acquire(lock, first, 60_000, patience)).granted, true, 'repeated');
+      assert.equal(
+        (await store.acquire(lock, first, 60_000, patience)).granted,
+        true,
+        'a repeated acquire must be granted',
+      );
       assert.equal(await store.release(lock, first), true);
       assert.equal((await other.acquire(lock, second, 60_000, patience)).granted, true);
       assert.equal(await other.release(lock, second), true);
     },
   },
   {
-    title: 'a token that asks again keeps its place',
+    title: 'a waiter that asks again keeps its place',
     essential: true,
     async run(context) {
       const { store, other, lock } = context;
@@ -36,11 +43,15 @@ export const reservations: Case[] = [
       reservation.expect((await other.acquire(lock, second, 60_000, patience)).granted, false);
       reservation.expect((await store.acquire(lock, first, 60_000, patience)).granted, true);
       await store.release(lock, first);
-      assert.equal(await other.release(lock, second), false, 'it had not taken it yet');
+      assert.equal(
+        await other.release(lock, second),
+        false,
+        'release must return false for a reservation',
+      );
     },
   },
   {
-    title: 'a release by a token that waits gives up its place, and the promise to it',
+    title: 'release by a waiter removes its place or its reservation, and returns false',
     essential: true,
     async run(context) {
       const { store, other, lock } = context;
@@ -49,13 +60,21 @@ export const reservations: Case[] = [
       await assertTaken(other, lock);
       const reservation = await releaseToQueue(context);
       reservation.expect((await store.acquire(lock, newcomer, 60_000)).granted, false);
-      assert.equal(await other.release(lock, second), false, 'a reservation is not a lease');
-      assert.equal((await store.acquire(lock, thief, 60_000)).granted, true, 'nobody waits');
+      assert.equal(
+        await other.release(lock, second),
+        false,
+        'release must return false for a reservation',
+      );
+      assert.equal(
+        (await store.acquire(lock, thief, 60_000)).granted,
+        true,
+        'the lock must be free after all waiters have left',
+      );
       assert.equal(await store.release(lock, thief), true);
     },
   },
   {
-    title: 'a promise that nobody takes ends soon, and whoever is behind takes the lock',
+    title: 'an unused reservation expires after about a second, and the next waiter gets the lock',
     async run(context) {
       const { store, lock } = context;
       await queueUp(context);
@@ -70,7 +89,7 @@ export const reservations: Case[] = [
     },
   },
   {
-    title: 'the first behind a promise is always told how long it still lasts, or never',
+    title: 'during a reservation, the next waiter gets retryAfter with every refusal or with none',
     essential: true,
     async run(context) {
       const { other, lock } = context;

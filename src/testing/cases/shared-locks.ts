@@ -24,20 +24,20 @@ function share(store: LockStore, lock: string, token: string, limit: number, ttl
 /** Returns the fence. */
 async function assertAdmitted(store: LockStore, lock: string, token: string, limit: number) {
   const attempt = await share(store, lock, token, limit);
-  assert.equal(attempt.granted, true, `${token} should be admitted beside ${limit - 1}`);
+  assert.equal(attempt.granted, true, `${token} should be admitted with a limit of ${limit}`);
   return attempt.granted ? attempt.fence : undefined;
 }
 
 /** Returns `retryAfter`. */
 async function assertRefused(store: LockStore, lock: string, token: string, limit: number) {
   const attempt = await share(store, lock, token, limit);
-  assert.equal(attempt.granted, false, `${token} should be refused at ${limit}`);
+  assert.equal(attempt.granted, false, `${token} should be refused with a limit of ${limit}`);
   return attempt.granted ? undefined : attempt.retryAfter;
 }
 
 export const sharedLocks: Case[] = [
   {
-    title: 'as many as the limit hold the lock; one leaves, and one comes',
+    title: 'a shared lock admits holders up to the limit, and one more after a release',
     essential: true,
     requires: ['limit'],
     async run({ store, other, lock }) {
@@ -55,7 +55,7 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'alone is refused while others share it, and to share it while somebody holds it alone',
+    title: 'shared holders and an exclusive holder exclude each other',
     essential: true,
     async run({ store, other, lock }) {
       const reader = await acquire(store, lock, { limit: Infinity });
@@ -70,29 +70,36 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'a refusal tells when the first of the holders ends',
+    title: 'retryAfter of a full lock is at most the time until the first holder expires',
     requires: ['limit'],
     async run({ store, lock, step }) {
       await share(store, lock, first, 2, long / 2);
       await share(store, lock, second, 2);
       const retryAfter = await assertRefused(store, lock, third, 2);
-      assert.ok(retryAfter === undefined || retryAfter <= long / 2 + step, `${retryAfter}`);
+      assert.ok(
+        retryAfter === undefined || retryAfter <= long / 2 + step,
+        `retryAfter must be at most ${long / 2 + step}, but is ${retryAfter}`,
+      );
       await store.release(lock, first);
       await store.release(lock, second);
     },
   },
   {
-    title: 'lives of their own: one that ends makes room, and shortens no other',
+    title: 'a shared holder that expires makes room, and the other holders keep the lock',
     requires: ['limit'],
     async run({ store, other, lock }) {
       await assertAdmitted(store, lock, first, 3);
       await assertAdmitted(other, lock, second, 3);
       await share(store, lock, third, 3, short);
-      await eventually('there is room', async () => {
+      await eventually('the expired holder makes room', async () => {
         assert.equal(await store.extend(lock, first, long), true);
         return (await share(other, lock, thief, 3)).granted;
       });
-      assert.equal(await store.extend(lock, third, long), false, 'it has expired');
+      assert.equal(
+        await store.extend(lock, third, long),
+        false,
+        'extend must return false after the expiry',
+      );
       assert.equal(await other.extend(lock, second, long), true);
       for (const token of [first, second, thief]) {
         await assertTaken(store, lock);
@@ -102,7 +109,7 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'free at once after the last holder has lapsed',
+    title: 'a shared lock is free as soon as its last holder has expired',
     requires: ['limit'],
     async run({ store, other, lock, step }) {
       await assertExpires({ other, lock, step }, async () => {
@@ -112,7 +119,7 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'a lock that nobody holds is refused to nobody, though some who stood in line are dead',
+    title: 'dead waiters do not block a shared lock whose holders have expired',
     requires: ['limit'],
     async run({ store, other, lock, watch, watchLock }) {
       const dead = ['4', '5', '6'].map((digit) => digit.repeat(32));
@@ -123,13 +130,16 @@ export const sharedLocks: Case[] = [
         assert.equal(attempt?.granted, false);
       }
       for (const holder of [first, second]) await store.extend(lock, holder, short);
-      await eventually('it is granted', async () => (await share(other, lock, third, 2)).granted);
+      await eventually(
+        'a new token gets the lock',
+        async () => (await share(other, lock, third, 2)).granted,
+      );
       for (const token of [first, second, third, ...dead]) await other.release(lock, token);
       await assertFree(other, lock);
     },
   },
   {
-    title: 'the same token counts once',
+    title: 'a token that repeats acquireShared counts as one holder',
     essential: true,
     requires: ['limit'],
     async run({ store, lock }) {
@@ -143,7 +153,7 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'a release that comes twice, or from nobody, admits nobody',
+    title: 'release by a token that does not hold a shared lock makes no room',
     requires: ['limit'],
     async run({ store, lock }) {
       await assertAdmitted(store, lock, first, 2);
@@ -160,7 +170,8 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'extended up and down: who wants it alone comes neither early nor late',
+    title:
+      'extend lengthens or shortens one shared lease, and the lock is free when the last expires',
     requires: ['limit'],
     async run({ store, other, lock, step }) {
       await share(store, lock, second, 2);
@@ -176,7 +187,8 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'who asks says how many: limits of 5, 3 and 1, mixed',
+    title:
+      'acquireShared applies the limit of each request, even if the holders passed other limits',
     requires: ['limit'],
     async run({ store, lock }) {
       const tokens = ['4', '5', '6', '7'].map((digit) => digit.repeat(32));
@@ -193,7 +205,7 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'a hundred readers at once, and then a writer',
+    title: 'a hundred readers can share a lock, and a writer gets it after they release',
     async run({ store, other, lock, meanwhile }) {
       const [one, two] = [altered(store, { timeout: long }), altered(other, { timeout: long })];
       const readers = await Promise.all(
@@ -207,13 +219,17 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'words that the store may use for itself own nothing',
+    title: 'a token that looks like an internal marker cannot extend or release a shared lock',
     requires: ['limit'],
     async run({ store, lock }) {
       await assertAdmitted(store, lock, first, 2);
       for (const word of ['shared', '>shared', '@', '>', 'null', '*']) {
         for (const ask of [() => store.extend(lock, word, long), () => store.release(lock, word)]) {
-          assert.notEqual(await ask().catch(() => 'refused'), true, word);
+          assert.notEqual(
+            await ask().catch(() => 'refused'),
+            true,
+            `the token ${word} must not count as a holder`,
+          );
         }
       }
       assert.equal(await store.release(lock, first), true);
@@ -221,7 +237,7 @@ export const sharedLocks: Case[] = [
     },
   },
   {
-    title: 'fences grow over all grants: alone, shared, alone',
+    title: 'fences grow across exclusive and shared grants',
     requires: ['limit', 'fence'],
     async run({ store, other, lock }) {
       const fences: (number | undefined)[] = [];

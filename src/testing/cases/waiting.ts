@@ -12,7 +12,7 @@ async function holdElsewhere(store: Parameters<typeof acquire>[0], lock: string,
 
 export const waiting: Case[] = [
   {
-    title: 'a free lock is taken at once, a taken one when the other releases',
+    title: 'a waiter gets a free lock at once, and a held lock after its release',
     essential: true,
     async run({ store, other, lock, meanwhile }) {
       const first = await acquire(store, lock);
@@ -29,7 +29,7 @@ export const waiting: Case[] = [
     },
   },
   {
-    title: 'a lock that expires without a release is taken then',
+    title: 'a waiter gets the lock soon after it expires',
     essential: true,
     async run({ store, other, lock, step }) {
       const holder = new Validity(short);
@@ -42,7 +42,7 @@ export const waiting: Case[] = [
     },
   },
   {
-    title: 'a wait ends within its bound, and leaves nothing',
+    title: 'a wait times out on time, and does not block the lock afterwards',
     async run({ store, other, lock }) {
       await holdElsewhere(other, lock);
       // The longer wait gives a slow store enough time for an answer.
@@ -57,7 +57,10 @@ export const waiting: Case[] = [
           return true;
         });
         const waited = performance.now() - start;
-        assert.ok(waited >= wait - 2, `${waited} of ${wait} ms`);
+        assert.ok(
+          waited >= wait - 2,
+          `the wait must last ${wait} ms, but ended after ${waited} ms`,
+        );
         assertSoon('The wait', start, wait + slack);
       }
       await other.release(lock, thief);

@@ -12,7 +12,7 @@ async function release({ other, lock }: Context): Promise<void> {
 
 export const watching: Case[] = [
   {
-    title: 'who watches is woken by a release, and no longer once the watch is disposed of',
+    title: 'a release wakes a watcher until its watch is disposed of',
     essential: true,
     requires: ['watchMethod'],
     async run(context) {
@@ -28,7 +28,7 @@ export const watching: Case[] = [
         wakes += 1;
       });
       await releaseOnce();
-      await eventually('it is woken', () => wakes > 0);
+      await eventually('the release wakes the watcher', () => wakes > 0);
       await stopFirst();
       const before = wakes;
       let woken = false;
@@ -36,12 +36,12 @@ export const watching: Case[] = [
         woken = true;
       });
       await releaseOnce();
-      await eventually('the next one is woken', () => woken);
-      assert.equal(wakes, before);
+      await eventually('the release wakes the second watcher', () => woken);
+      assert.equal(wakes, before, 'a watch that was disposed of must not call wake');
     },
   },
   {
-    title: 'who begins to watch a lock that is held is woken by its release, without having asked',
+    title: 'a release wakes a watcher that began while the lock was held, and never called acquire',
     essential: true,
     requires: ['watch'],
     async run(context) {
@@ -51,7 +51,7 @@ export const watching: Case[] = [
         woken = true;
       });
       await release(context);
-      await eventually('it is woken', () => woken, 5_000);
+      await eventually('the release wakes the watcher', () => woken, 5_000);
     },
   },
 ];

@@ -20,10 +20,9 @@ const slow = 'PGlite blocks the event loop of this process, and so delays its ti
 testStore({
   name: 'PostgresStore, PGlite',
   skip: {
-    'without renewal: free after the ttl, and never before the deadline of the lease': slow,
-    'the lock is taken away behind our back: told at the next renewal': slow,
-    'a lock that expires without a release is taken then': slow,
-    'asked for again by its holder, with a longer ttl, a lock lapses when it would have': slow,
+    'a lock that is not renewed expires after its ttl, and no earlier': slow,
+    'a waiter gets the lock soon after it expires': slow,
+    'a repeated acquire by the holder keeps the expiry, even with a longer ttl': slow,
   },
   cases: 'essential',
   queue: true,

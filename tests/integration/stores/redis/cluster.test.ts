@@ -74,7 +74,7 @@ const clients: Record<string, Open> = {
 for (const [name, open] of Object.entries(clients)) testClient(name, open);
 testClient('RedisStore, a cluster of node-redis 4', nodeRedis4, {
   skip: {
-    'any text is a name, and different texts are different locks':
+    'any string works as a name, and different strings name different locks':
       'fails for names with {} before another {, which has a test of its own',
   },
 });
