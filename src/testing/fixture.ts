@@ -69,7 +69,7 @@ export interface Case {
   title: string;
   /** Set if the result can depend on the client or the topology. */
   essential?: true;
-  /** What the store must offer, beyond what all cases of the chapter require. Otherwise the case is skipped. */
+  /** What the store must offer, beyond what all cases of its group require. Otherwise the case is skipped. */
   requires?: readonly Feature[];
   run(context: Context): Promise<void>;
 }

@@ -25,8 +25,8 @@ import { repeatIfLate } from './timing.js';
 
 export type { StoreFixture, StoreUnderTest } from './fixture.js';
 
-const requiring = (feature: Feature, chapter: Case[]): Case[] =>
-  chapter.map((each) => ({ ...each, requires: [feature, ...(each.requires ?? [])] }));
+const requiring = (feature: Feature, group: Case[]): Case[] =>
+  group.map((each) => ({ ...each, requires: [feature, ...(each.requires ?? [])] }));
 
 /** Fast cases, which run one after the other. */
 const quick: Record<string, Case[]> = {
@@ -105,9 +105,9 @@ export function testStore(subject: StoreUnderTest): void {
         await repeatIfLate(runOnce, (error) => t.diagnostic(`Repeats the case after ${error}`));
       });
     };
-    const declare = (chapters: Record<string, Case[]>, concurrency: number) => {
-      for (const [heading, chapter] of Object.entries(chapters)) {
-        const selected = chapter.filter(({ essential }) => cases === 'all' || essential);
+    const declare = (groups: Record<string, Case[]>, concurrency: number) => {
+      for (const [heading, group] of Object.entries(groups)) {
+        const selected = group.filter(({ essential }) => cases === 'all' || essential);
         if (selected.length === 0) continue;
         describe(heading, { concurrency }, () => selected.forEach(declareCase));
       }

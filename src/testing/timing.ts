@@ -91,15 +91,15 @@ export async function repeatIfLate(
   onRepeat: (error: LateError) => void,
 ): Promise<void> {
   for (let left = 5; ; left--) {
-    const attempt = run();
-    running.add(attempt);
+    const currentRun = run();
+    running.add(currentRun);
     try {
-      return await attempt;
+      return await currentRun;
     } catch (error) {
       if (left === 0 || !(error instanceof LateError)) throw error;
       onRepeat(error);
     } finally {
-      running.delete(attempt);
+      running.delete(currentRun);
     }
     while (running.size > 0) await Promise.allSettled(running);
   }

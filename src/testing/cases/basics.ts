@@ -121,8 +121,8 @@ export const basics: Case[] = [
     async run({ store, other, lock }) {
       const holder = 'c'.repeat(32);
       assert.equal((await store.acquire(lock, holder, 60_000)).granted, true);
-      for (const place of [0, 15, 31]) {
-        const alike = `${holder.slice(0, place)}d${holder.slice(place + 1)}`;
+      for (const position of [0, 15, 31]) {
+        const alike = `${holder.slice(0, position)}d${holder.slice(position + 1)}`;
         assert.equal(
           (await other.acquire(lock, alike, 60_000)).granted,
           false,

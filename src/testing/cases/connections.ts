@@ -18,21 +18,21 @@ function newToken(): string {
 async function contend(connections: readonly LockStore[], lock: string): Promise<string[]> {
   const tokens = Array.from({ length: requests }, newToken);
   const attempts = await Promise.all(
-    tokens.map((token, index) => at(connections, index).acquire(lock, token, long)),
+    tokens.map((token, index) => connectionAt(connections, index).acquire(lock, token, long)),
   );
   return tokens.filter((_, index) => attempts[index]?.granted);
 }
 
-function at(connections: readonly LockStore[], index: number): LockStore {
+function connectionAt(connections: readonly LockStore[], index: number): LockStore {
   return connections[index % connections.length] as LockStore;
 }
 
 async function assertOneWinner(connections: readonly LockStore[], lock: string): Promise<void> {
-  await assertOnly(connections, lock, await contend(connections, lock));
+  await assertSoleHolder(connections, lock, await contend(connections, lock));
 }
 
 /** Asserts that there is one winner, and that every connection sees it. Then releases the lock. */
-async function assertOnly(
+async function assertSoleHolder(
   connections: readonly LockStore[],
   lock: string,
   winners: readonly string[],
@@ -45,7 +45,7 @@ async function assertOnly(
   const [winner = ''] = winners;
   for (const connection of connections)
     assert.equal(await connection.extend(lock, winner, long), true);
-  assert.equal(await at(connections, 0).release(lock, winner), true);
+  assert.equal(await connectionAt(connections, 0).release(lock, winner), true);
 }
 
 export const connections: Case[] = [
@@ -79,7 +79,7 @@ export const connections: Case[] = [
           winners = await contend(connections, name);
           return winners.length > 0;
         });
-        await assertOnly(connections, name, winners);
+        await assertSoleHolder(connections, name, winners);
       };
       await Promise.all(Array.from({ length: rounds }, (_, round) => contest(`${lock} ${round}`)));
     },

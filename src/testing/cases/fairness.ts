@@ -35,14 +35,14 @@ export const fairness: Case[] = [
       const holder = await acquire(store, lock);
       const served: number[] = [];
       // A waiter that stalls for longer misses its turn.
-      const turn = new Validity(shortestReservation);
+      const reservation = new Validity(shortestReservation);
       const turns: Promise<void>[] = [];
       for (const index of [0, 1, 2, 3, 4, 5]) {
         const { waiting } = await joinQueue(context, index % 2 ? store : other);
-        turn.renew();
+        reservation.renew();
         turns.push(
           waiting.then(async (lease) => {
-            turn.renew();
+            reservation.renew();
             served.push(index);
             await lease.release();
           }),
@@ -50,7 +50,7 @@ export const fairness: Case[] = [
       }
       await holder.release();
       await Promise.all(turns);
-      turn.expect(served, [0, 1, 2, 3, 4, 5]);
+      reservation.expect(served, [0, 1, 2, 3, 4, 5]);
     },
   },
   {
@@ -61,7 +61,7 @@ export const fairness: Case[] = [
       const again = altered(store, {});
       const holder = await acquire(again, lock);
       const { waiting } = await joinQueue(context, other);
-      const turn = new Validity(shortestReservation);
+      const reservation = new Validity(shortestReservation);
       await holder.release();
       const next = context.meanwhile(async (signal) => {
         const lease = await acquire(again, lock, { signal });
@@ -72,7 +72,7 @@ export const fairness: Case[] = [
       served.push('waiting');
       await lease.release();
       await next;
-      turn.expect(served, ['waiting', 'again']);
+      reservation.expect(served, ['waiting', 'again']);
     },
   },
   {

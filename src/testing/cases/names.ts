@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { tryAcquire } from 'dlock-js';
 import { altered, assertTaken, type Case, eventually, slack } from '../fixture.js';
 
-const long = 'n'.repeat(999);
+const longPrefix = 'n'.repeat(999);
 
 /** Names that break stores which build commands, paths, patterns or objects from them without escaping. */
 const oddNames = [
@@ -44,9 +44,9 @@ const oddNames = [
   'constructor',
   '0',
   'f'.repeat(64),
-  `${long}a`,
-  `${long}b`,
-  `${long}é`,
+  `${longPrefix}a`,
+  `${longPrefix}b`,
+  `${longPrefix}é`,
 ];
 
 export const names: Case[] = [
@@ -58,9 +58,9 @@ export const names: Case[] = [
       const all = [...oddNames, ...random]
         .flatMap((name) => [name, lock + name])
         .filter((name) => !name.startsWith('\0'));
-      const patient = altered(store, { timeout: 60_000 });
+      const withLongTimeout = altered(store, { timeout: 60_000 });
       const leases = await Promise.all(
-        all.map((name) => tryAcquire(patient, name, { ttl: 60_000 })),
+        all.map((name) => tryAcquire(withLongTimeout, name, { ttl: 60_000 })),
       );
       for (const [index, lease] of leases.entries()) {
         assert.ok(

@@ -10,7 +10,7 @@ const long = 60_000;
 const reconnectLimit = 15_000;
 
 /** Repeats a request until the client has reconnected, and returns the answer. */
-async function answer<T>(request: () => Promise<T>): Promise<T> {
+async function whenReconnected<T>(request: () => Promise<T>): Promise<T> {
   const end = performance.now() + reconnectLimit;
   for (;;) {
     try {
@@ -24,13 +24,13 @@ async function answer<T>(request: () => Promise<T>): Promise<T> {
 
 /** Asserts that the lock is granted, and returns the fence, if there is one. */
 async function assertGranted(store: LockStore, lock: string, token: string, ttl = long) {
-  const attempt = await answer(() => store.acquire(lock, token, ttl));
+  const attempt = await whenReconnected(() => store.acquire(lock, token, ttl));
   assert.equal(attempt.granted, true, `${lock} should be granted to ${token}`);
   return attempt.granted ? attempt.fence : undefined;
 }
 
 async function assertRefused(store: LockStore, lock: string): Promise<void> {
-  const attempt = await answer(() => store.acquire(lock, thief, long));
+  const attempt = await whenReconnected(() => store.acquire(lock, thief, long));
   assert.equal(attempt.granted, false, `${lock} should still be held`);
 }
 
@@ -44,9 +44,9 @@ export const persistence: Case[] = [
       await assertGranted(store, expiring, holder, short);
       const restarted = await restart();
       await assertRefused(restarted, lock);
-      assert.equal(await answer(() => restarted.extend(lock, thief, long)), false);
+      assert.equal(await whenReconnected(() => restarted.extend(lock, thief, long)), false);
       assert.equal(await assertGranted(restarted, lock, holder), fence);
-      assert.equal(await answer(() => restarted.extend(lock, holder, long)), true);
+      assert.equal(await whenReconnected(() => restarted.extend(lock, holder, long)), true);
       assert.equal(await restarted.release(lock, holder), true);
       await takeWhenFree(restarted, expiring, thief);
       assert.equal(await restarted.release(expiring, thief), true);
