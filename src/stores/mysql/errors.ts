@@ -20,7 +20,7 @@ const denied = 1142;
 const unusableColumn: readonly unknown[] = [1054, 1143];
 
 /** How often at most a statement is sent that the server rolls back. */
-const mostAttempts = 10;
+const maxSends = 10;
 
 const isRolledBack = (error: unknown) => rolledBack.includes(errnoOf(error));
 export const isRowLocked = (error: unknown) => rowLocked.includes(errnoOf(error));
@@ -41,11 +41,11 @@ export function isAnswer(error: unknown): boolean {
 }
 
 export async function repeatIfRolledBack<T>(send: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
+  for (let sends = 1; ; sends++) {
     try {
       return await send();
     } catch (error) {
-      if (attempt === mostAttempts || !isRolledBack(error)) throw error;
+      if (sends === maxSends || !isRolledBack(error)) throw error;
     }
   }
 }

@@ -51,7 +51,7 @@ const firstFor = 100;
  * The first in the queue counts as dead if it has not taken a free lock within `reservedFor`. Then each token behind it
  * has this many milliseconds.
  */
-const turnLength = 50;
+const gracePerPlace = 50;
 
 export class Queue {
   readonly #statements: Statements;
@@ -107,7 +107,7 @@ export class Queue {
       const answer = await this.#tryAsFirst(request, known, patience);
       if (answer) return answer;
     }
-    return this.#tryInTurn(request, patience, await this.#join(request, patience, known));
+    return this.#tryInOrder(request, patience, await this.#join(request, patience, known));
   }
 
   /** Resolves to undefined if the token had a reservation that has expired. */
@@ -132,7 +132,7 @@ export class Queue {
   }
 
   /** Reads the queue, and takes the lock if all tokens ahead have missed their turn. */
-  async #tryInTurn(
+  async #tryInOrder(
     request: HashedRequest,
     patience: number | undefined,
     { since, renewAt }: Place,
@@ -142,8 +142,8 @@ export class Queue {
     const { fence, freeFor, ahead, others, isAwaited, hasPlace, expired } = view;
     const ownPlace = hasPlace ? [place] : [];
     if (fence > 0) return this.#granted(place, fence, ownPlace);
-    const turnOfOthers = ahead > 0 ? reservedFor + (ahead - 1) * turnLength : 0;
-    const left = turnOfOthers - freeFor;
+    const graceOfOthers = ahead > 0 ? reservedFor + (ahead - 1) * gracePerPlace : 0;
+    const left = graceOfOthers - freeFor;
     if (left <= 0) {
       const taken = await this.#take(request, others > 0);
       this.#contended = others > 0 ? request.id : undefined;

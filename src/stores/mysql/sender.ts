@@ -13,7 +13,7 @@ import { type HashedRequest, type Statement, type Statements, schema } from './s
 const mostRemembered = 1_000;
 
 /** A transaction that has locked one row may have locked many. All rows are probed for this many milliseconds. */
-const waryFor = 2_000;
+const probeAllFor = 2_000;
 
 export class Sender {
   readonly lockedRows: LockedRows;
@@ -23,7 +23,7 @@ export class Sender {
   /** The ids of the rows that were locked when they were last asked for. */
   readonly #locked = new Set<string>();
   /** By the monotonic clock. */
-  #waryUntil = -Infinity;
+  #probeAllUntil = -Infinity;
 
   constructor(query: Query, statements: Statements, table: string, timeout: number) {
     this.lockedRows = new LockedRows(isRowLocked, timeout, 1_000);
@@ -48,7 +48,7 @@ export class Sender {
   }
 
   async #sendUnlessLocked(statement: Statement, row: HashedRequest): Promise<unknown> {
-    let isProbing = this.#locked.has(row.id) || clock.monotonic() < this.#waryUntil;
+    let isProbing = this.#locked.has(row.id) || clock.monotonic() < this.#probeAllUntil;
     try {
       if (isProbing) await this.#sendNow(this.#statements.probe(row));
       isProbing = false;
@@ -58,7 +58,7 @@ export class Sender {
       if (!isRowLocked(error)) throw error;
       if (this.#locked.size === mostRemembered) this.#locked.clear();
       this.#locked.add(row.id);
-      if (!isProbing) this.#waryUntil = clock.monotonic() + waryFor;
+      if (!isProbing) this.#probeAllUntil = clock.monotonic() + probeAllFor;
       throw error;
     }
   }

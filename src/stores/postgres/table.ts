@@ -44,7 +44,7 @@ type Operation = keyof typeof statements;
 const keyless: readonly Operation[] = ['notify', 'sweep'];
 
 /** How often a rolled-back statement is sent between two pauses. If it paused each time, others would keep overtaking it. */
-const attemptsInRow = 50;
+const sendsPerPause = 50;
 
 /**
  * How long the server waits for a locked row at a time, in milliseconds. See `LockedRows`. The more rows are locked, the
@@ -81,15 +81,15 @@ export class Table {
   async run(operation: Operation, ...values: string[]): Promise<readonly Row[]> {
     const end = clock.monotonic() + this.#timeout;
     const send = this.#sender(operation, values);
-    for (let attempt = 1; ; attempt++) {
+    for (let sends = 1; ; sends++) {
       try {
         return rowsOf(await this.lockedRows.send(send)) as readonly Row[];
       } catch (error) {
         const state = sqlStateOf(error) ?? '';
         if (state === noSuchTable) throw this.#missing(error);
         if (!rolledBack.has(state)) throw error;
-        if (attempt >= attemptsInRow) this.#starvedAt = clock.monotonic();
-        if (attempt % attemptsInRow === 0) await pause(spread(20));
+        if (sends >= sendsPerPause) this.#starvedAt = clock.monotonic();
+        if (sends % sendsPerPause === 0) await pause(spread(20));
         if (clock.monotonic() >= end) throw error;
       }
     }

@@ -51,9 +51,9 @@ export class LockedRows {
     }
   }
 
-  async #repeat<T>(statement: () => Promise<T>, end: number, refusal: unknown): Promise<T> {
+  async #repeat<T>(statement: () => Promise<T>, end: number, lockedError: unknown): Promise<T> {
     const unlessLate = () =>
-      clock.monotonic() < end ? this.#stalls.watch(statement()) : Promise.reject(refusal);
+      clock.monotonic() < end ? this.#stalls.watch(statement()) : Promise.reject(lockedError);
     const pauses = growingPauses(50, 1_000);
     this.#waiting += 1;
     try {
@@ -66,7 +66,7 @@ export class LockedRows {
         }
       }
       this.#gaveUpAt = clock.monotonic();
-      throw refusal;
+      throw lockedError;
     } finally {
       this.#waiting -= 1;
     }

@@ -2,14 +2,14 @@
 import { clock } from '../../../base/clock.js';
 
 export class Stalls {
-  readonly #patience: number;
+  readonly #overdueAfter: number;
   /** When each statement in flight was sent, by the monotonic clock. The oldest is first. */
   readonly #inFlight: number[] = [];
   #hasLastFailedLate = false;
 
-  /** @param patience after how many milliseconds a statement is overdue. */
-  constructor(patience: number) {
-    this.#patience = patience;
+  /** @param overdueAfter after how many milliseconds a statement is overdue. */
+  constructor(overdueAfter: number) {
+    this.#overdueAfter = overdueAfter;
   }
 
   get isStalled(): boolean {
@@ -33,6 +33,6 @@ export class Stalls {
   }
 
   #isOverdue(sentAt: number): boolean {
-    return clock.monotonic() > sentAt + this.#patience;
+    return clock.monotonic() > sentAt + this.#overdueAfter;
   }
 }
