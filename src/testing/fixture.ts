@@ -67,13 +67,14 @@ export type Feature =
 export interface Case {
   /** Users pass the title to `skip`. If you change it, add the old title to `formerTitles`, and update its entries. */
   title: string;
-  /** Set if the result can depend on the client or the topology. */
+  /** Set if the result can depend on the client or the topology. `cases: 'essential'` runs only these cases. */
   essential?: true;
   /** What the store must offer, beyond what all cases of its group require. Otherwise the case is skipped. */
   requires?: readonly Feature[];
   run(context: Context): Promise<void>;
 }
 
+/** The stores, options and helpers that one run of a case gets. */
 export interface Context extends Required<Pick<StoreUnderTest, 'step' | 'fence' | 'watch'>> {
   store: LockStore;
   other: LockStore;
@@ -81,7 +82,7 @@ export interface Context extends Required<Pick<StoreUnderTest, 'step' | 'fence' 
   connections: readonly LockStore[];
   /** Restarts the server, and resolves to the store to use from then on. */
   restart(): Promise<LockStore>;
-  /** Watches the lock. Resolves to a function that ends the watch, which the end of the case does too. */
+  /** Watches the lock. Resolves to a function that ends the watch. The watch also ends with the case. */
   watchLock(store: LockStore, wake?: () => void): Promise<() => Promise<void>>;
   /** Starts to wait for something while the case continues. The signal aborts when the case ends. */
   meanwhile<T>(wait: (signal: AbortSignal) => Promise<T>): Promise<T>;
@@ -98,13 +99,13 @@ export const short = 1_000;
  */
 export const slack = 2_000;
 
-/** The token of a second holder. */
+/** The token of another process, which competes with the holder or the waiters of a case. */
 export const thief = 'f'.repeat(32);
 
-/** The token for checks whether a lock is free. */
+/** The token with which `assertFree` and `assertTaken` try the lock. */
 const checker = 'e'.repeat(32);
 
-/** Returns a copy of `store` with some members replaced. */
+/** Returns a store that forwards its lock requests and watches to `store`, except for the members in `replaced`. */
 export function altered(store: LockStore, replaced: Partial<LockStore>): LockStore {
   return {
     ttl: store.ttl,
@@ -121,7 +122,7 @@ export function altered(store: LockStore, replaced: Partial<LockStore>): LockSto
   };
 }
 
-/** Whether the lock can be taken. Releases it at once. */
+/** Finds out whether the lock is free by trying it. If that gets the lock, releases it at once. */
 export async function isFree(store: LockStore, lock: string): Promise<boolean> {
   const lease = await tryAcquire(store, lock);
   await lease?.release();

@@ -78,7 +78,7 @@ export function testStore(subject: StoreUnderTest): void {
     let fixture: StoreFixture;
     let keepAlive: NodeJS.Timeout | undefined;
     before(async () => {
-      // The timers of a lease do not keep the process alive, and neither does everything that `create` may wait for.
+      // The timers of a lease do not keep the process alive, and neither do the connections of some clients.
       keepAlive = setInterval(() => {}, 60_000);
       try {
         fixture = await create();
@@ -207,7 +207,7 @@ function contextOf(
 
 let count = 0;
 
-/** Unique among parallel cases, and among earlier runs on the same server. */
+/** Returns a lock name that no other case uses, and that no earlier run has used on the same server. */
 function uniqueName(title: string): string {
   count += 1;
   return `${title} ${process.pid}.${Date.now()}.${count}`;

@@ -1,11 +1,14 @@
-/** Runs a case, and then ends the watches and waits that it has started. */
+/** The clean-up after each case of the conformance suite. */
 import { disposerOf } from '../base/dispose.js';
 import type { Case, Context } from './fixture.js';
 
 /** The part of the context that needs no clean-up. */
 export type CaseContext = Omit<Context, 'watchLock' | 'meanwhile'>;
 
-/** Also cleans up after a case that fails. Otherwise its watches and waits would keep the test process alive. */
+/**
+ * Runs a case, and then ends the watches and waits that it has started, even if the case fails. Otherwise they would
+ * keep the test process alive.
+ */
 export async function runCase(run: Case['run'], context: CaseContext): Promise<void> {
   const stops = new Set<() => Promise<void>>();
   const watchLock: Context['watchLock'] = async (store, wake = () => {}) => {
@@ -23,7 +26,7 @@ export async function runCase(run: Case['run'], context: CaseContext): Promise<v
   const ended = new AbortController();
   const meanwhile: Context['meanwhile'] = (wait) => {
     const waiting = wait(ended.signal);
-    waiting.catch(() => {}); // a failed case does not await it
+    waiting.catch(() => {}); // a case that fails early never awaits this promise
     return waiting;
   };
   try {

@@ -18,7 +18,7 @@ export function assertSoon(what: string, start: number, limit: number): void {
   if (elapsed >= limit + slack) throw new LateError(`${what} took ${elapsed} ms, not ${limit} ms`);
 }
 
-/** The time in which a lease or a reservation cannot have expired. Create it before the request that starts the ttl. */
+/** The time in which a lease or a reservation is surely valid. Create it before the request that starts the ttl. */
 export class Validity {
   readonly #ttl: number;
   #start = performance.now();
@@ -27,7 +27,7 @@ export class Validity {
     this.#ttl = ttl;
   }
 
-  /** Leaves a tenth of the ttl for the error of the server's clock. */
+  /** True once nine tenths of the ttl have passed. The last tenth allows for the error of the server's clock. */
   get mayHaveEnded(): boolean {
     return performance.now() - this.#start >= 0.9 * this.#ttl;
   }
@@ -37,7 +37,10 @@ export class Validity {
     if (!this.mayHaveEnded) this.#start = performance.now();
   }
 
-  /** Asserts an answer that a store owes only until the ttl ends. After that, another answer proves nothing. */
+  /**
+   * Asserts an answer that the store must give until the ttl ends. If the answer differs and the ttl may have ended,
+   * throws a {@link LateError}: a second token that asks after the machine has stalled, for example, may get the lock.
+   */
   expect<T>(actual: T, expected: T, message?: string): void {
     if (this.mayHaveEnded && !isDeepStrictEqual(actual, expected)) {
       throw new LateError(`Expected ${expected} within ${this.#ttl} ms, but got ${actual} later`);
@@ -48,7 +51,10 @@ export class Validity {
   }
 }
 
-/** Takes a lease that expires after `short`. Dlock rejects a grant that arrives when its ttl is nearly over. */
+/**
+ * Takes a lease that expires after `short`. Dlock rejects a grant that arrives when its ttl is nearly over, so such a
+ * failure becomes a {@link LateError}.
+ */
 export async function shortLease(store: LockStore, lock: string): Promise<Lease> {
   const validity = new Validity(short);
   const lease = await tryAcquire(store, lock, { ttl: short, renew: false }).catch((cause) => {

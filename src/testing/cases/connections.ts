@@ -14,7 +14,7 @@ function newToken(): string {
   return randomBytes(16).toString('hex');
 }
 
-/** Requests the lock with many tokens at once, and returns those to which it was granted. */
+/** Requests the lock with many tokens at once, and returns the tokens that got the lock. */
 async function contend(connections: readonly LockStore[], lock: string): Promise<string[]> {
   const tokens = Array.from({ length: requests }, newToken);
   const attempts = await Promise.all(

@@ -41,7 +41,7 @@ export const expiry: Case[] = [
       for (const name of [extended, released]) {
         assert.equal((await store.acquire(name, token, short)).granted, true);
       }
-      // Waits for this lock instead of the other two, so that no request touches those after they have expired.
+      // A third lock shows when the first two have expired. Polling those would replace their expired holder.
       const longer = short + Math.max(step, 100);
       assert.equal((await store.acquire(last, token, longer)).granted, true);
       await takeWhenFree(other, last, thief);

@@ -34,7 +34,7 @@ export const fairness: Case[] = [
       const { store, other, lock } = context;
       const holder = await acquire(store, lock);
       const served: number[] = [];
-      // A waiter that stalls for longer misses its turn.
+      // A waiter that stalls until its reservation expires is overtaken, even in a correct store.
       const reservation = new Validity(shortestReservation);
       const turns: Promise<void>[] = [];
       for (const index of [0, 1, 2, 3, 4, 5]) {

@@ -4,7 +4,7 @@ import { acquire, type LockStore } from 'dlock-js';
 import { altered, type Context, eventually, thief } from '../fixture.js';
 import { Validity } from '../timing.js';
 
-/** How long the store may keep a place for a token that does not ask again, in milliseconds. */
+/** The time within which a waiter says it will ask again, in milliseconds. Its place lasts at least that long. */
 export const patience = 20_000;
 
 /** A reservation lasts about a second, and at least this many milliseconds. */
@@ -16,8 +16,8 @@ export const [first, second] = ['1'.repeat(32), '2'.repeat(32)];
 /**
  * Waits for the lock as a separate process would, and resolves once the store has given it a place in the queue.
  *
- * @param signals end the wait.
- * @param holder for how long the lock is certainly held.
+ * @param signals each ends the wait when it aborts.
+ * @param holder the time in which the lock is certainly held, so that a grant to the waiter is a fault.
  */
 export async function joinQueue(
   { lock, meanwhile }: Context,
@@ -27,7 +27,7 @@ export async function joinQueue(
 ) {
   let hasPlace = false;
   let isGranted = false;
-  // Callers wait together only if they use the same store object, so this one waits alone.
+  // Callers that use the same store object share a local queue. With its own object, this caller gets its own place.
   const separate = altered(store, {
     async acquire(...request) {
       const attempt = await store.acquire(...request);

@@ -21,14 +21,14 @@ function share(store: LockStore, lock: string, token: string, limit: number, ttl
   return store.acquireShared(lock, token, ttl, limit);
 }
 
-/** Returns the fence. */
+/** Asserts that `acquireShared` grants the lock, and returns the fence. */
 async function assertAdmitted(store: LockStore, lock: string, token: string, limit: number) {
   const attempt = await share(store, lock, token, limit);
   assert.equal(attempt.granted, true, `${token} should be admitted with a limit of ${limit}`);
   return attempt.granted ? attempt.fence : undefined;
 }
 
-/** Returns `retryAfter`. */
+/** Asserts that `acquireShared` refuses the lock, and returns `retryAfter`. */
 async function assertRefused(store: LockStore, lock: string, token: string, limit: number) {
   const attempt = await share(store, lock, token, limit);
   assert.equal(attempt.granted, false, `${token} should be refused with a limit of ${limit}`);
