@@ -6,7 +6,15 @@ import { clock } from '../../base/clock.js';
 import { within } from '../../base/time-limit.js';
 import type { Attempt } from '../../store.js';
 import { isDenied } from './errors.js';
-import { deadPlaces, join, placeOf, readQueue, removePlaces, viewOf } from './places.js';
+import {
+  deadPlaces,
+  join,
+  placeOf,
+  type QueueView,
+  readQueue,
+  removePlaces,
+  viewOf,
+} from './places.js';
 import { valuesOf } from './results.js';
 import {
   type HashedRequest,
@@ -135,15 +143,15 @@ export class Queue {
   async #tryInOrder(
     request: HashedRequest,
     patience: number | undefined,
-    { since, renewAt }: Place,
+    known: Place,
   ): Promise<Attempt> {
+    const { since } = known;
     const place = placeOf(request);
     const view = viewOf(await this.#server.query(readQueue(this.#statements, request, since)));
     const { fence, freeFor, ahead, others, isAwaited, hasPlace, expired } = view;
     const ownPlace = hasPlace ? [place] : [];
     if (fence > 0) return this.#granted(place, fence, ownPlace);
-    const graceOfOthers = ahead > 0 ? reservedFor + (ahead - 1) * gracePerPlace : 0;
-    const left = graceOfOthers - freeFor;
+    const left = graceOfOthers(ahead) - freeFor;
     if (left <= 0) {
       const taken = await this.#take(request, others > 0);
       this.#contended = others > 0 ? request.id : undefined;
@@ -157,14 +165,7 @@ export class Queue {
     // Otherwise the places of dead processes would pile up under a leader that holds the lock for months.
     if (ahead === 0 && expired > 0)
       this.#removeLater(request.id, [], deadPlaces(this.#statements, request));
-    const present = clock.monotonic();
-    const freeAt = present + (retryAfter ?? 0);
-    this.#places.set(place, {
-      since,
-      renewAt: hasPlace ? renewAt : -Infinity,
-      firstUntil: ahead === 0 && isAwaited ? Math.min(present + firstFor, freeAt) : -Infinity,
-      freeAt,
-    });
+    this.#places.set(place, placeAfterRefusal(known, view, retryAfter));
     return { granted: false, retryAfter, placeFor: 2 * patience, ahead };
   }
 
@@ -247,4 +248,25 @@ export class Queue {
     const forget = () => this.#removals.delete(key);
     this.#removals.set(key, remove().then(forget, forget));
   }
+}
+
+/** For how many milliseconds a token leaves a free lock to the `ahead` tokens before it in the queue. */
+function graceOfOthers(ahead: number): number {
+  return ahead > 0 ? reservedFor + (ahead - 1) * gracePerPlace : 0;
+}
+
+/** What the store remembers of a token that has read the queue and goes on waiting. */
+function placeAfterRefusal(
+  { since, renewAt }: Place,
+  { hasPlace, ahead, isAwaited }: QueueView,
+  retryAfter = 0,
+): Place {
+  const present = clock.monotonic();
+  const freeAt = present + retryAfter;
+  return {
+    since,
+    renewAt: hasPlace ? renewAt : -Infinity,
+    firstUntil: ahead === 0 && isAwaited ? Math.min(present + firstFor, freeAt) : -Infinity,
+    freeAt,
+  };
 }

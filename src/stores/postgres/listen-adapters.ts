@@ -7,10 +7,12 @@ type Listen = NonNullable<PostgresJsClient['listen']>;
 /** Undocumented parts of postgres.js 3: its channels, and the connection that listens to them. */
 interface ListeningSql {
   readonly listen: Listen & {
-    readonly channels?: Record<string, { listeners: readonly PostgresJsListener[] }>;
+    readonly channels?: Channels;
     sql?: ListeningConnection | undefined;
   };
 }
+
+type Channels = Record<string, { listeners: readonly PostgresJsListener[] }>;
 
 interface PostgresJsListener {
   readonly fn: Parameters<Listen>[1];
@@ -78,29 +80,42 @@ export function listenerOfPostgresJs(
         return Promise.all(requests.map(async (each) => (await each).unlisten()));
       const stopped = stops?.map((stop) => stop.unlisten());
       stops = undefined;
-      // After a reconnect, `unlisten` of postgres.js 3.4 no longer finds the listener.
-      for (const channel of requested) {
-        const known = listen.channels[channel];
-        if (!known) continue;
-        known.listeners = known.listeners.filter(({ fn }) => fn !== events.heard);
-        if (known.listeners.length === 0) delete listen.channels[channel];
-      }
+      removeListener(listen.channels, requested, events.heard);
       if (stopped && !isBroken) return Promise.all(stopped);
       // Make postgres.js open a new connection for all listeners. The present one may lead to the old primary after a
       // failover. Or it was lost during a write: postgres.js 3.4 can never write to it again, and all later requests
       // for its channels would hang.
       const broken = listen.sql;
       listen.sql = undefined;
-      for (const [channel, { listeners }] of Object.entries(listen.channels)) {
-        delete listen.channels[channel];
-        for (const { fn, onlisten } of listeners) listen(channel, fn, onlisten).catch(() => {});
-      }
+      listenAgain(listen, listen.channels);
       const replacement = sql.listen.sql;
       const hasEnded = broken && isEnded(broken);
       await Promise.allSettled([...(stopped ?? []), broken && closeForGood(broken)]);
       if (replacement && (await hasEnded)) await closeForGood(replacement);
     },
   };
+}
+
+/** Removes a listener from the records of postgres.js. After a reconnect, `unlisten` of version 3.4 fails to. */
+function removeListener(
+  channels: Channels,
+  names: readonly string[],
+  listener: PostgresJsListener['fn'],
+): void {
+  for (const channel of names) {
+    const known = channels[channel];
+    if (!known) continue;
+    known.listeners = known.listeners.filter(({ fn }) => fn !== listener);
+    if (known.listeners.length === 0) delete channels[channel];
+  }
+}
+
+/** Registers all listeners anew, including the application's, so that postgres.js sends LISTEN for each channel. */
+function listenAgain(listen: Listen, channels: Channels): void {
+  for (const [channel, { listeners }] of Object.entries(channels)) {
+    delete channels[channel];
+    for (const { fn, onlisten } of listeners) listen(channel, fn, onlisten).catch(() => {});
+  }
 }
 
 /** Whether the application has ended the client, and with it this connection. Must be called before `closeForGood`. */

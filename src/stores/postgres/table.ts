@@ -85,14 +85,18 @@ export class Table {
       try {
         return rowsOf(await this.lockedRows.send(send)) as readonly Row[];
       } catch (error) {
-        const state = sqlStateOf(error) ?? '';
-        if (state === noSuchTable) throw this.#missing(error);
-        if (!rolledBack.has(state)) throw error;
+        this.#throwUnlessRolledBack(error);
         if (sends >= sendsPerPause) this.#starvedAt = clock.monotonic();
         if (sends % sendsPerPause === 0) await pause(spread(20));
         if (clock.monotonic() >= end) throw error;
       }
     }
+  }
+
+  #throwUnlessRolledBack(error: unknown): void {
+    const state = sqlStateOf(error) ?? '';
+    if (state === noSuchTable) throw this.#missing(error);
+    if (!rolledBack.has(state)) throw error;
   }
 
   /** Runs in a transaction of the caller, through `query`, which may return rows in any form. */
