@@ -58,7 +58,7 @@ export function unpooledExecutor<Value, Answer>(
       }
     },
     obstacle: () =>
-      `the client's connections may all be busy, or the server may have vanished; in both cases, give the store ${pool} for itself`,
+      `the client's connections may all be busy, or the server may have vanished; in both cases, give the store ${pool} that nothing else uses`,
   };
 }
 
