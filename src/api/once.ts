@@ -32,7 +32,7 @@ const rounding = 3_000;
  * For how many milliseconds a store may renew the lock but fail to take the mark of a period, as Redis does when it is
  * full. Long enough for the failover of one shard, and shorter than the 30 seconds that Kubernetes allows for a shutdown.
  */
-const longestRefusal = 20_000;
+const longestMarkFailure = 20_000;
 
 interface Ended<T> {
   readonly outcome: Outcome<T, 'held' | 'done'>;
@@ -159,7 +159,7 @@ async function runPeriod<T>(
     await record(lease, periodLease, done).catch(fail);
     return { outcome, stands: false };
   } finally {
-    await run.giveBack();
+    await run.releasePeriod();
   }
 }
 
@@ -175,7 +175,7 @@ function sayWorkWasDone(error: unknown): unknown {
   return error;
 }
 
-/** Marks the period as done. If the store fails, tries again while the lock is held, but see `longestRefusal`. */
+/** Marks the period as done. If the store fails, tries again while the lock is held, but see `longestMarkFailure`. */
 async function record(lease: Lease, periodLease: Lease, done: LockRequest): Promise<void> {
   /** Counts from the first renewal that succeeds, so an outage does not use up this time. */
   let lastTry: number | undefined;
@@ -183,8 +183,8 @@ async function record(lease: Lease, periodLease: Lease, done: LockRequest): Prom
     try {
       // Throws if the store says that the lease is lost. Then another process may be running the period.
       await lease.extend();
-      lastTry ??= clock.monotonic() + longestRefusal;
-      if ((await done.acquire()).granted) return;
+      lastTry ??= clock.monotonic() + longestMarkFailure;
+      if ((await done.writeRecord()).granted) return;
       if (isReleased) {
         throw new LeaseLostError(
           `Somebody took ${lockNamed(done.name)} before it was recorded as done`,

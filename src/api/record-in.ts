@@ -124,7 +124,7 @@ export class PeriodRun implements Run {
   }
 
   /** Releases the period if its mark was not committed. A mark has another token, and is not affected. */
-  async giveBack(): Promise<void> {
+  async releasePeriod(): Promise<void> {
     if (!this.#ticket) return;
     const { token, ttl } = this.#ticket;
     const request = new LockRequest(this.#done, token, { ttl, timeout: this.#done.timeout });

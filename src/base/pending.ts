@@ -7,7 +7,7 @@ import { clock, idlePause } from './clock.js';
  */
 export class PendingRequests {
   readonly #timeout: number;
-  #underWay = 0;
+  #inFlight = 0;
   /** Callbacks for when none is in flight. */
   #onSettled: (() => void)[] | undefined;
   #hasFailed = false;
@@ -18,7 +18,7 @@ export class PendingRequests {
   }
 
   add(request: Promise<unknown>): this {
-    this.#underWay += 1;
+    this.#inFlight += 1;
     request.then(
       () => this.#settle(0),
       () => {
@@ -34,12 +34,12 @@ export class PendingRequests {
    * request may have been carried out after the store sent that answer.
    */
   get isAnswered(): boolean {
-    return this.#underWay === 0 && !this.#hasFailed;
+    return this.#inFlight === 0 && !this.#hasFailed;
   }
 
   /** From when on none can take effect, by the monotonic clock. Infinity while one is in flight. */
   get end(): number {
-    return this.#underWay > 0 ? Infinity : this.#end;
+    return this.#inFlight > 0 ? Infinity : this.#end;
   }
 
   get isOver(): boolean {
@@ -48,7 +48,7 @@ export class PendingRequests {
 
   /** Resolves once none is in flight. */
   async settled(): Promise<void> {
-    if (this.#underWay === 0) return;
+    if (this.#inFlight === 0) return;
     this.#onSettled ??= [];
     const waiting = this.#onSettled;
     await new Promise<void>((resolve) => waiting.push(resolve));
@@ -63,9 +63,9 @@ export class PendingRequests {
   }
 
   #settle(ms: number): void {
-    this.#underWay -= 1;
+    this.#inFlight -= 1;
     this.#end = Math.max(this.#end, clock.monotonic() + ms);
-    if (this.#underWay > 0 || !this.#onSettled) return;
+    if (this.#inFlight > 0 || !this.#onSettled) return;
     for (const settled of this.#onSettled.splice(0)) settled();
   }
 }

@@ -12,10 +12,10 @@ export class TimeLimit {
    * @param kind whether the timer keeps the process alive.
    */
   constructor(ms: number, late: () => void, kind?: TimerKind) {
-    const giveLastTurn = () => {
+    const giveLastChance = () => {
       this.#timer = clock.setTimer(late, 1, kind);
     };
-    this.#timer = clock.setTimer(giveLastTurn, ms, kind);
+    this.#timer = clock.setTimer(giveLastChance, ms, kind);
   }
 
   end(): void {

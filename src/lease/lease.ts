@@ -181,7 +181,7 @@ export class HeldLease implements Lease {
     try {
       return await this.#release;
     } finally {
-      this.#silence();
+      this.#dropListeners();
     }
   }
 
@@ -198,7 +198,7 @@ export class HeldLease implements Lease {
     if (!this.#state.stop('handed over')) this.assertHeld();
     this.#state.reportEnd();
     this.#release = Promise.resolve(true);
-    this.#silence();
+    this.#dropListeners();
     const { name, token, fence, limit, since } = this.#request;
     const ttl = this.#request.extensions.certainLife(this.#state.life);
     publish('handed-over', this.#request, (time) => ({ ttl, heldFor: time - since }));
@@ -250,7 +250,7 @@ export class HeldLease implements Lease {
     }
     let isInDoubt = !request.acquires.isOver;
     const answer =
-      keepFor > 0 ? this.#letLapse(keepFor) : request.release(this.#state.chooseHeir());
+      keepFor > 0 ? this.#expireIn(keepFor) : request.release(this.#state.chooseHeir());
     this.#state.reportEnd(answer, keepFor);
     try {
       const ours = await answer;
@@ -278,7 +278,7 @@ export class HeldLease implements Lease {
   }
 
   /** Removes the listeners of `signal`: the lease can no longer be lost. Under `lead`, `signal` may still abort. */
-  #silence(): void {
+  #dropListeners(): void {
     if (this.#signal && !this.#recall) dropListeners(this.#signal);
   }
 
@@ -288,7 +288,7 @@ export class HeldLease implements Lease {
    *
    * If the store fails, and the lease expires before that time, it tries again, but for no longer than the `timeout`.
    */
-  async #letLapse(ms: number): Promise<boolean> {
+  async #expireIn(ms: number): Promise<boolean> {
     const asked = clock.monotonic();
     await this.#state.extended();
     const lastTry = clock.monotonic() + this.#request.timeout;

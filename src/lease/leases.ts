@@ -96,7 +96,7 @@ export class HeldLeases implements Leases {
   async release(options?: { after?: Duration | undefined }): Promise<boolean> {
     const releases = this.#leases.map((lease) => lease.release(options));
     await Promise.allSettled(releases);
-    this.#silence();
+    this.#dropListeners();
     return (await Promise.all(releases)).every((ours) => ours);
   }
 
@@ -114,13 +114,13 @@ export class HeldLeases implements Leases {
   /** Never throws: see `HeldLease`. */
   async #dispose(): Promise<void> {
     await Promise.all(this.#leases.map((lease) => lease[asyncDispose]()));
-    this.#silence();
+    this.#dropListeners();
   }
 
   /**
    * Removes the listeners of `signal`, unless a lease can still be lost: `release` with invalid options released none.
    */
-  #silence(): void {
+  #dropListeners(): void {
     if (this.#signal && !this.#leases.some(({ held }) => held)) dropListeners(this.#signal);
   }
 }

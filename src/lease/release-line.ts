@@ -7,28 +7,28 @@ import { growingPauses } from '../base/pauses.js';
 import type { LockStore } from '../store.js';
 
 /** How many releases of one store may be in flight. The others wait in line. */
-const most = 20;
+const mostInFlight = 20;
 /** For how long no release is sent after a failure. The time grows until one succeeds. */
-const newRests = () => growingPauses(50, 1_000);
+const newBackoff = () => growingPauses(50, 1_000);
 
 class ReleaseLine {
   #inFlight = 0;
   readonly #waiting: (() => void)[] = [];
-  #rests: ReturnType<typeof newRests> | undefined;
-  #restsUntil = -Infinity;
+  #backoff: ReturnType<typeof newBackoff> | undefined;
+  #backoffEnd = -Infinity;
 
   async send(release: () => Promise<unknown>): Promise<void> {
-    if (this.#inFlight < most) this.#inFlight += 1;
+    if (this.#inFlight < mostInFlight) this.#inFlight += 1;
     else await new Promise<void>((begin) => this.#waiting.push(begin));
     try {
-      if (this.#isResting) throw new Error('the store is in trouble');
+      if (this.#isBackingOff) throw new Error('the store is in trouble');
       await release();
-      this.#rests = undefined;
+      this.#backoff = undefined;
     } catch (error) {
       // Of several that fail together, the first counts.
-      if (!this.#isResting) {
-        this.#rests ??= newRests();
-        this.#restsUntil = clock.monotonic() + this.#rests.next().value;
+      if (!this.#isBackingOff) {
+        this.#backoff ??= newBackoff();
+        this.#backoffEnd = clock.monotonic() + this.#backoff.next().value;
       }
       throw error;
     } finally {
@@ -38,8 +38,8 @@ class ReleaseLine {
     }
   }
 
-  get #isResting(): boolean {
-    return clock.monotonic() < this.#restsUntil;
+  get #isBackingOff(): boolean {
+    return clock.monotonic() < this.#backoffEnd;
   }
 }
 

@@ -45,7 +45,7 @@ export class LockRequest implements Lock {
   /** How long the lease certainly lives, counted from the request that was granted. */
   life: number;
   /** The longest life that the store may have given the lock, in milliseconds. */
-  #longest: number;
+  #longestTtl: number;
   /** Set once granted, if the store has fences. */
   fence: number | undefined = undefined;
   /** When the first acquire was sent; NaN before. */
@@ -59,7 +59,7 @@ export class LockRequest implements Lock {
     this.token = token;
     this.ttl = terms.ttl;
     this.life = terms.ttl;
-    this.#longest = terms.ttl;
+    this.#longestTtl = terms.ttl;
     this.timeout = terms.timeout;
     this.limit = terms.limit ?? 1;
     this.patience = patience;
@@ -68,7 +68,7 @@ export class LockRequest implements Lock {
 
   /** For how long the lock may stay taken, in milliseconds, if a request that has failed is still carried out. */
   get longestLife(): number {
-    return this.#longest + this.timeout;
+    return this.#longestTtl + this.timeout;
   }
 
   /**
@@ -76,8 +76,8 @@ export class LockRequest implements Lock {
    * reply was lost, the store grants the lock again. One time limit applies to both together. Rejects with the reason
    * of `signal` if that aborts first.
    */
-  acquire(signal?: AbortSignal): Promise<Attempt> {
-    return this.#ask('acquire', () => this.#sendAcquire(), this.timeout, signal, 2);
+  writeRecord(): Promise<Attempt> {
+    return this.#ask('acquire', () => this.#sendAcquire(), this.timeout, undefined, 2);
   }
 
   /**
@@ -147,7 +147,7 @@ export class LockRequest implements Lock {
     // If it was granted, a renewal may still arrive within the timeout, and give the lock a whole ttl again.
     const late = Number.isNaN(this.since) ? 0 : timeout;
     // It may also have a place in the store's queue. If that stays, the store later reserves the lock for a second.
-    const ttl = Math.max(this.#longest + late, patience);
+    const ttl = Math.max(this.#longestTtl + late, patience);
     // It may hang like the attempt before it, on a locked row for instance, and must leave room for renewals.
     const send = (caller: Caller) =>
       whenAdmitted(this.store, 'giveBack', caller, () => this.#release());
@@ -180,7 +180,7 @@ export class LockRequest implements Lock {
   }
 
   async #extend(ttl: number, owner: LeaseOwner | undefined): Promise<boolean> {
-    this.#longest = Math.max(this.#longest, ttl);
+    this.#longestTtl = Math.max(this.#longestTtl, ttl);
     const { store, name, token, limit } = this;
     const answer = await (owner
       ? store.extend(name, token, ttl, limit, owner)
@@ -196,14 +196,14 @@ export class LockRequest implements Lock {
   /**
    * Optimized for the usual case, in which the first attempt succeeds.
    *
-   * @param attempts how often to send the request, if it fails.
+   * @param mostSends how often to send the request, if it fails.
    */
   #ask<T>(
     operation: Operation,
     send: (caller: Caller) => Promise<T>,
     timeout = this.timeout,
     signal?: AbortSignal,
-    attempts = 1,
+    mostSends = 1,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       let isAwaited = true;
@@ -232,7 +232,7 @@ export class LockRequest implements Lock {
           else fail(cause);
         });
       };
-      request(attempts);
+      request(mostSends);
     });
   }
 }
@@ -247,8 +247,8 @@ function isAmount(value: unknown): boolean {
 }
 
 /** Stores must answer with a boolean. */
-function expected<T>(decision: T, answer: unknown, isWhole = true): T {
-  if (typeof decision === 'boolean' && isWhole) return decision;
+function expected<T>(decision: T, answer: unknown, areDetailsValid = true): T {
+  if (typeof decision === 'boolean' && areDetailsValid) return decision;
   // A fence may be a bigint, which JSON cannot show.
   const shown = JSON.stringify(answer, (_, part) => (typeof part === 'bigint' ? `${part}n` : part));
   throw new TypeError(`unexpected answer ${shown}`);

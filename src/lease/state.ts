@@ -37,7 +37,7 @@ function renewalAfter(start: Moment, ttl: number): Moment {
 }
 
 /** Until the store has the owner, a lease is renewed as if its ttl were at most this: so within ten seconds. */
-const longestUnnamed = 29_000;
+const longestTtlWithoutOwner = 29_000;
 
 export class LeaseState implements LocalLease {
   static readonly #collected = new FinalizationRegistry<LeaseState>((state) => state.#forget());
@@ -57,7 +57,7 @@ export class LeaseState implements LocalLease {
   /** The extension in flight. There is never more than one. */
   #extension: Promise<void> | undefined;
   /** Why the last extension failed, if it did. */
-  #trouble: unknown;
+  #extensionError: unknown;
   /** Set by the first extension that tells the store the owner. */
   #owner: LeaseOwner | undefined;
   /** The caller's `HeldLease`, until the first renewal. From then on nothing here may keep it alive: see `#renew`. */
@@ -199,7 +199,7 @@ export class LeaseState implements LocalLease {
     const isLastLife = this.deadline + margin > this.#latestEnd - 1;
     return isLastLife
       ? heldTooLong(this.name, this.#maxHold)
-      : expired(this.name, this.ttl, this.#trouble);
+      : expired(this.name, this.ttl, this.#extensionError);
   }
 
   /**
@@ -223,11 +223,11 @@ export class LeaseState implements LocalLease {
       const ours = await this.request.extend(asked, timeout, undefined, this.#ownerToSend(start));
       if (!ours && this.#phase === 'held') this.lose();
     } catch (error) {
-      this.#trouble = error;
+      this.#extensionError = error;
       throw error;
     }
     this.assertHeld();
-    this.#trouble = undefined;
+    this.#extensionError = undefined;
     this.deadline = deadlineOf(start, Math.min(life, asked));
     this.#renewAt = this.#nextRenewal(start, life);
     publish('renewed', this.request, (time) => ({ ttl: asked, latency: time - start }));
@@ -236,14 +236,14 @@ export class LeaseState implements LocalLease {
   /** None for a lease that may still be short, and none after a failure, which the owner may have caused. */
   #ownerToSend(present: Moment): LeaseOwner | undefined {
     const heldFor = present - this.request.since;
-    if (this.#trouble || heldFor < Math.min(this.ttl / 4, 1_000)) return undefined;
+    if (this.#extensionError || heldFor < Math.min(this.ttl / 4, 1_000)) return undefined;
     this.#owner ??= ownerOf(this.request.store, heldFor);
     return this.#owner;
   }
 
   #nextRenewal(start: Moment, life: number): Moment {
-    const isUnnamed = this.request.store.ownerLabel && !this.#owner;
-    return renewalAfter(start, isUnnamed ? Math.min(life, longestUnnamed) : life);
+    const lacksOwner = this.request.store.ownerLabel && !this.#owner;
+    return renewalAfter(start, lacksOwner ? Math.min(life, longestTtlWithoutOwner) : life);
   }
 
   get #renewalDue(): Moment {

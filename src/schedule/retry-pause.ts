@@ -47,7 +47,7 @@ export class RetryPause {
   }
 
   /** How many milliseconds are left of the pause after the attempt with this number. */
-  async rest(attempt: number, pause: number): Promise<number> {
+  async remaining(attempt: number, pause: number): Promise<number> {
     if (pause === 0) return 0;
     this.failure ??= this.#inherit(pause);
     if (this.failure?.attempt !== attempt) {

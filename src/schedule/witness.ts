@@ -60,7 +60,7 @@ export class Witness {
       this.#record = undefined;
       const lock = { store, name: recordLock(name, 'backlog', randomUUID()) };
       const record = new LockRequest(lock, doneToken, { ttl, timeout });
-      await record.acquire();
+      await record.writeRecord();
       this.#record = record;
     } catch {
       // It is published as an event.

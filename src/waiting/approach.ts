@@ -13,26 +13,26 @@ const longest = 250;
 const shareOfWait = 0.9;
 const shareOfDelay = 1 / 5;
 /** How many waits are remembered. */
-const memory = 3;
+const rememberedWaits = 3;
 
 export class Approach {
   /** How long one turn took, on average, in each of the last waits. The newest is first. */
   #turns = [10];
   /** When the present wait began, or undefined if there is none; and how many others were before it. */
   #start: number | undefined;
-  #first = 0;
+  #aheadAtStart = 0;
   /** How many others were before it at the last answer, when that came, and since when it has been that number. */
   #ahead = 0;
-  #seen = 0;
-  #since = 0;
+  #answeredAt = 0;
+  #movedAt = 0;
 
   granted(): void {
     if (this.#start === undefined) return;
     // The turn came at some time during the last sleep. If the whole sleep counted, the next ones would grow ever
     // longer.
-    const came = (this.#seen + clock.monotonic()) / 2;
-    const turn = (came - this.#start) / (this.#first + 1);
-    this.#turns = [turn, ...this.#turns].slice(0, memory);
+    const came = (this.#answeredAt + clock.monotonic()) / 2;
+    const turn = (came - this.#start) / (this.#aheadAtStart + 1);
+    this.#turns = [turn, ...this.#turns].slice(0, rememberedWaits);
     this.#start = undefined;
   }
 
@@ -40,17 +40,17 @@ export class Approach {
   pause(ahead: number): number {
     const present = clock.monotonic();
     if (this.#start === undefined || ahead > this.#ahead) {
-      this.#start = this.#since = present;
-      this.#first = ahead;
+      this.#start = this.#movedAt = present;
+      this.#aheadAtStart = ahead;
     }
-    if (ahead !== this.#ahead) this.#since = present;
+    if (ahead !== this.#ahead) this.#movedAt = present;
     this.#ahead = ahead;
-    this.#seen = present;
+    this.#answeredAt = present;
     // The shortest turn, since all others wait while a process sleeps through its turn.
     const turn = Math.min(...this.#turns);
-    const expected = this.#start + (this.#first + 1) * turn - present;
+    const expected = this.#start + (this.#aheadAtStart + 1) * turn - present;
     const left = Math.min(Math.max(expected, ahead * turn), (ahead + 1) * turn);
-    const delay = present - this.#since - turn;
+    const delay = present - this.#movedAt - turn;
     const ms = Math.max(shortest, left * shareOfWait, delay * shareOfDelay);
     return Math.min(ms, longest * Math.max(1, ahead / 2));
   }

@@ -146,7 +146,7 @@ export class LocalQueue implements Successors, WaiterEvents {
       this.#heldUntil = Math.max(this.#heldUntil, Math.min(now(), lease.deadline));
       this.#gaveUpAt += after;
     }
-    if (release) this.#follow(release, lease.isExclusive ? now() + after : -Infinity);
+    if (release) this.#trackRelease(release, lease.isExclusive ? now() + after : -Infinity);
     // If the lock is shared, and this process has a place in the store's queue, the store notifies it when there is
     // room. But it does not notify anybody when a lease expires that was released with `after`.
     if (lease.isExclusive || !this.#place) this.#wakeUps.wake();
@@ -155,7 +155,7 @@ export class LocalQueue implements Successors, WaiterEvents {
   }
 
   /** @param end until when the release keeps the lock taken, if the store carries it out. */
-  #follow(release: Promise<boolean>, end: Moment): void {
+  #trackRelease(release: Promise<boolean>, end: Moment): void {
     const answered = release.catch(() => undefined);
     this.#release = answered;
     void answered.then((ours) => {

@@ -24,30 +24,30 @@ export class PollingBackoff {
   #lastWait = 0;
   /** The holder at the last refusal, if the store tells; and when this holder was first seen. */
   #holder: string | undefined;
-  #since = 0;
+  #holderSince = 0;
   /** For how many more leases this process stays away from the lock after a release. */
-  #left = 0;
+  #contendedLeasesLeft = 0;
 
   /** Whether other processes seem to want the lock. */
   get isContended(): boolean {
-    return this.#left > 0;
+    return this.#contendedLeasesLeft > 0;
   }
 
   refused({ holder }: Refusal): void {
     const present = clock.monotonic();
-    if (this.#start === undefined || holder !== this.#holder) this.#since = present;
+    if (this.#start === undefined || holder !== this.#holder) this.#holderSince = present;
     this.#start ??= present;
     this.#holder = holder;
   }
 
   granted(): void {
     if (this.#start === undefined) {
-      this.#left = Math.max(0, this.#left - 1);
+      this.#contendedLeasesLeft = Math.max(0, this.#contendedLeasesLeft - 1);
       return;
     }
     this.#lastWait = clock.monotonic() - this.#start;
     this.#start = undefined;
-    this.#left = mostUncontended;
+    this.#contendedLeasesLeft = mostUncontended;
   }
 
   /** How long to stay away from the lock after a release. */
@@ -63,7 +63,7 @@ export class PollingBackoff {
 
   /** The pause until the next poll. It grows with the time for which the same process has held the lock. */
   pollPause(): number {
-    const held = clock.monotonic() - this.#since;
+    const held = clock.monotonic() - this.#holderSince;
     const ms = Math.max(shortestPoll * (1 + 2 * this.#newness), held / 8);
     return spread(Math.min(longestPoll, ms));
   }

@@ -13,7 +13,7 @@ import type { Lock } from '../lease/request.js';
  * How long before the end of a wait the store is asked for the last time, at most, in milliseconds. Other libraries
  * free locks without notifying anybody, and a lock that has become free must not be reported as held.
  */
-const lastAnswer = 250;
+const finalAskMargin = 250;
 /** If the time limit of a request ends this many milliseconds too late, the process was paused. */
 const shortestPause = 100;
 /**
@@ -48,7 +48,7 @@ export class Waiter {
   readonly #loginEnd: number;
   #resolve = (_lease: HeldLease | null) => {};
   #reject = (_error: unknown) => {};
-  #hadLastTurn = false;
+  #hadLastChance = false;
   #isOver = false;
   /** Whether an attempt was lost to a pause, and the store has not answered promptly since. */
   #wasPaused = false;
@@ -58,7 +58,7 @@ export class Waiter {
     this.#lock = lock;
     this.options = options;
     this.#events = events;
-    this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, lastAnswer);
+    this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, finalAskMargin);
     const { store } = lock;
     if (hintsOf(store)?.isResting?.()) loginEnds.set(store, clock.monotonic() + loginTime);
     this.#loginEnd = loginEnds.get(store) ?? -Infinity;
@@ -100,9 +100,9 @@ export class Waiter {
    * event loop: after the loop was blocked, an answer may have arrived that is not read yet. See `TimeLimit`.
    */
   prolong(): boolean {
-    if (this.#hadLastTurn) return false;
-    this.#hadLastTurn = clock.monotonic() >= this.#loginEnd;
-    this.#waitEnd.setIn(this.#hadLastTurn ? 1 : 20);
+    if (this.#hadLastChance) return false;
+    this.#hadLastChance = clock.monotonic() >= this.#loginEnd;
+    this.#waitEnd.setIn(this.#hadLastChance ? 1 : 20);
     return true;
   }
 

@@ -47,7 +47,7 @@ export class WakeUps {
   #watch: Promise<AsyncDisposable | undefined> | undefined;
   /** For the next attempt. Undefined before the first refusal if the store has a `watch`, which is opened only then. */
   patience: number | undefined;
-  #pauses = newPauses();
+  #watchPauses = newPauses();
   /** When to try again to open a watch. */
   #watchAt = -Infinity;
 
@@ -110,7 +110,7 @@ export class WakeUps {
     const { retryAfter = Infinity, place } = refusal;
     this.#backoff.refused(refusal);
     this.#isQueued = place !== undefined;
-    this.#open();
+    this.#openWatch();
     const present = clock.monotonic();
     const last = askBy > present ? askBy - present : Infinity;
     const longest = this.#longestSleep(refusal);
@@ -162,7 +162,7 @@ export class WakeUps {
   }
 
   /** If a watch cannot be opened, this process polls, and tries again after a later refusal. */
-  #open(): void {
+  #openWatch(): void {
     if (this.#watch || clock.monotonic() < this.#watchAt) return;
     const { store, name } = this.#lock;
     const open = async () => store.watch?.(name, this.#onNews);
@@ -173,14 +173,14 @@ export class WakeUps {
       (opened) => {
         if (!opened || this.#watch !== watch) return;
         this.patience = watchingPatience;
-        this.#pauses = newPauses();
+        this.#watchPauses = newPauses();
         // The lock may have become free before the watch was open: ask once more.
         this.wake();
       },
       () => {
         if (this.#watch !== watch) return;
         this.#watch = undefined;
-        this.#watchAt = clock.monotonic() + this.#pauses.next().value;
+        this.#watchAt = clock.monotonic() + this.#watchPauses.next().value;
       },
     );
   }

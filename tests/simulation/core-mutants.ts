@@ -77,8 +77,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a failed renewal counts as successful',
     file: 'lease/state.ts',
-    text: '      this.#trouble = error;\n      throw error;',
-    replacement: '      this.#trouble = error;',
+    text: '      this.#extensionError = error;\n      throw error;',
+    replacement: '      this.#extensionError = error;',
   },
   {
     name: 'an extension to a shorter ttl keeps the longer deadline until it is answered',
@@ -95,7 +95,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a request in flight is assumed to arrive within the timeout',
     file: 'base/pending.ts',
-    text: 'this.#underWay += 1;',
+    text: 'this.#inFlight += 1;',
     replacement: 'this.#end = clock.monotonic() + this.#timeout;',
   },
   {
