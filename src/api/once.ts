@@ -195,12 +195,16 @@ async function record(lease: Lease, periodLease: Lease, done: LockRequest): Prom
       await new LockRequest(done, periodLease.token, done).release();
       isReleased = true;
     } catch (error) {
-      if (!(error instanceof StoreError) || !lease.held) throw error;
-      const isRenewed = error.operation !== 'extend';
-      if (isRenewed && clock.monotonic() >= (lastTry ?? Infinity)) throw error;
+      if (!mayRetryMark(error, lease, lastTry)) throw error;
       await pause(100);
     }
   }
+}
+
+/** Whether to try the mark of a period again. `lastTry` applies only while the store can renew the lease. */
+function mayRetryMark(error: unknown, lease: Lease, lastTry = Infinity): boolean {
+  if (!(error instanceof StoreError) || !lease.held) return false;
+  return error.operation === 'extend' || clock.monotonic() < lastTry;
 }
 
 /** The lease on the period, or the outcome if the period is done or being run. */
@@ -218,13 +222,18 @@ async function acquirePeriod(
     const { retryAfter: life, holder } = outcome;
     // Memcached cannot tell when a mark expires, but it tells the holder.
     if (holder === doneToken) return { ran: false, reason: 'done' };
-    const isCertain = life === undefined || life > wait;
+    const isCertain = life === undefined || outlasts(life, wait);
     const isDone = isCertain ? isRecorded(done, life) : isRecordedFor(life, done, lease);
     if (await isDone) return { ran: false, reason: 'done' };
-    if (isLast || (life !== undefined && life > wait)) return { ran: false, reason: 'held' };
+    if (isLast || outlasts(life, wait)) return { ran: false, reason: 'held' };
     const waited = await acquireOrWait(done, { ...terms, wait });
     if (waited) return waited;
   }
+}
+
+/** Whether a lock is known to stay taken for longer than `wait`. `life` is undefined if the store cannot tell. */
+function outlasts(life: number | undefined, wait: number): boolean {
+  return life !== undefined && life > wait;
 }
 
 /**

@@ -149,14 +149,18 @@ class Admission {
       const waited = Math.round(clock.monotonic() - caller.start);
       if (!caller.isWaiting()) entry.reject(withdrawn);
       else if (entry.next && waited > caller.timeout * shareOfTimeout) {
-        const why = this.#isAnswering ? 'the store is overloaded' : 'earlier requests have failed';
-        entry.reject(new NotSent(`not sent within ${waited} ms: ${why}`));
+        entry.reject(this.#notSentWithin(waited));
       } else {
         if (kind === 'giveBack') this.#mayPass = attemptsPerGiveBack;
         if (kind === 'attempt') this.#mayPass -= 1;
         entry.send();
       }
     }
+  }
+
+  #notSentWithin(ms: number): NotSent {
+    const why = this.#isAnswering ? 'the store is overloaded' : 'earlier requests have failed';
+    return new NotSent(`not sent within ${ms} ms: ${why}`);
   }
 }
 
