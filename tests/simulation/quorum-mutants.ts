@@ -41,7 +41,7 @@ export const quorumMutants: readonly Mutant[] = [
   {
     name: 'a lost round releases nothing',
     file: 'stores/quorum/acquire.ts',
-    text: 'const undo = (member: Member) => member.undoAcquire(name, token, limit);',
+    text: 'const undo = (member: Member) => member.undoAcquire(name, token, timeLimit);',
     replacement: 'const undo = async (_: Member) => {};',
   },
   {

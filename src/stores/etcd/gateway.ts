@@ -74,15 +74,15 @@ export class Gateway {
   /** Runs the requests of a renewal. If the endpoint is silent until that gives up, the next try goes to another. */
   async renew<T>(ttl: number, requests: () => Promise<T>): Promise<T> {
     const endpoint = this.#endpoint;
-    const patience = shareOfTtl * Math.max(ttl, shortestLease);
+    const switchAfter = shareOfTtl * Math.max(ttl, shortestLease);
     endpoint.pool.expectRenewal(ttl);
     const leaveIfSilent = () => {
       const silence = clock.monotonic() - (this.#answered.get(endpoint) ?? -Infinity);
-      if (silence < patience / 2 || endpoint !== this.#endpoint) return;
+      if (silence < switchAfter / 2 || endpoint !== this.#endpoint) return;
       this.#switchFrom(endpoint);
       this.#leftEarly = endpoint;
     };
-    const limit = new TimeLimit(patience, leaveIfSilent, 'idle');
+    const limit = new TimeLimit(switchAfter, leaveIfSilent, 'idle');
     return requests().finally(() => limit.end());
   }
 

@@ -24,7 +24,7 @@ export type { EtcdStoreOptions } from './options.js';
 export type { EtcdTls } from './transport.js';
 
 /** How often at most an attempt starts over because the lock has changed hands meanwhile. */
-const mostRounds = 10;
+const maxRounds = 10;
 
 /**
  * Locks shared by everything that uses the same etcd cluster (3.4.42, 3.5.28, 3.6.9 or later). The cluster decides by
@@ -92,11 +92,11 @@ export class EtcdStore implements LockStore {
     const isQueued = patience !== undefined && this.#watches.isUp(keys);
     // If the lock is reserved for the token, there is no need to read the queue.
     let revision = this.#watches.takeReservation(keys, idOf(token));
-    for (let round = 0; round < mostRounds; round++) {
+    for (let round = 0; round < maxRounds; round++) {
       if (isQueued && revision === undefined) {
-        const turn = await this.#queue.join(claim, patience);
-        if ('granted' in turn) return turn;
-        revision = turn.revision;
+        const joined = await this.#queue.join(claim, patience);
+        if ('granted' in joined) return joined;
+        revision = joined.revision;
       }
       const taken = await this.#locks.take(claim, ttl, revision ?? 0);
       if ('fence' in taken) {

@@ -15,7 +15,7 @@ export class EtcdLeases {
   readonly #gateway: Gateway;
   readonly #revocations = new Set<Promise<unknown>>();
   /** The shortest lease that the cluster grants, as far as the store knows, in seconds. */
-  #least = 1;
+  #minSeconds = 1;
 
   constructor(gateway: Gateway) {
     this.#gateway = gateway;
@@ -23,7 +23,7 @@ export class EtcdLeases {
 
   /** How many seconds the cluster grants for a lease of `ms` milliseconds. */
   secondsFor(ms: number): number {
-    return Math.max(Math.ceil(ms / 1_000), this.#least);
+    return Math.max(Math.ceil(ms / 1_000), this.#minSeconds);
   }
 
   /** Creates a lease of at least `ms` milliseconds, and resolves to its id. */
@@ -35,7 +35,7 @@ export class EtcdLeases {
     if (typeof ID !== 'string' || !/^[1-9]\d*$/.test(ID) || granted < asked) {
       throw unexpected(answer);
     }
-    if (granted > asked) this.#least = granted;
+    if (granted > asked) this.#minSeconds = granted;
     return ID;
   }
 

@@ -9,7 +9,7 @@ import type { Reservations } from './reservations.js';
 import { compare, type Outcome, operation, transact } from './transactions.js';
 
 /** How often at most an operation starts over because the lock has changed meanwhile. */
-const mostRounds = 20;
+const maxRounds = 20;
 
 /** A token, and the keys of the lock that it holds or wants. */
 export interface Claim {
@@ -48,7 +48,7 @@ export class Locks {
   async #take({ keys, token }: Claim, lease: string, revision: number): Promise<Taken> {
     const { gateway, leases } = this.#access;
     let expected: number | undefined = revision;
-    for (let round = 0; round < mostRounds && expected !== undefined; round++) {
+    for (let round = 0; round < maxRounds && expected !== undefined; round++) {
       const outcome: Outcome = await transact(gateway, {
         when: [compare.modified(keys.lock, expected)],
         does: [operation.put(keys.lock, token, lease), operation.remove(keys.place(token))],
@@ -92,17 +92,18 @@ export class Locks {
     const { gateway, leases } = this.#access;
     const holder = `${keys.lock} ${token}`;
     const move = {};
-    for (let round = 0; round < mostRounds; round++) {
+    for (let round = 0; round < maxRounds; round++) {
       // Asked before the read, which may miss an extension that ends meanwhile.
       const isMoving = this.#moving.has(holder);
       const does = [operation.read(keys.lock), ...(owner ? [operation.read(keys.owner)] : [])];
-      const [[held] = [], [named] = []] = (await transact(gateway, { does }, 'repeatable')).results;
+      const [[held] = [], [storedOwner] = []] = (await transact(gateway, { does }, 'repeatable'))
+        .results;
       if (held?.value !== token || held.lease === undefined) return false;
       const granted = await leases.keepAlive(held.lease);
       // Either the lock has expired with its lease, or an earlier extension has just replaced the lease.
       if (granted === 0) continue;
       if (granted === leases.secondsFor(ttl) && !isMoving) {
-        if (owner && owner !== named?.value) this.#writeOwner(keys, owner, held.lease);
+        if (owner && owner !== storedOwner?.value) this.#writeOwner(keys, owner, held.lease);
         return true;
       }
       // From the grant on, the time of the new lease runs.
@@ -141,11 +142,11 @@ export class Locks {
     const isOurs = compare.value(keys.lock, token);
     if (heir !== undefined && (await this.#releaseToHeir(keys, isOurs, heir))) return true;
     const [queue, lease] = expectsQueue
-      ? await Promise.all([this.#queue(keys), this.#access.leases.grant(reservationTtl)])
+      ? await Promise.all([this.#readQueue(keys), this.#access.leases.grant(reservationTtl)])
       : [[], undefined];
     let outcome = await this.#releaseToFirst({ keys, token }, isOurs, queue, lease);
     if (outcome.succeeded) return true;
-    for (let round = 0; round < mostRounds; round++) {
+    for (let round = 0; round < maxRounds; round++) {
       const [, [held] = [], places = []] = outcome.results;
       const wasOurs = held?.value === token;
       const wasReserved = held?.value === reservationFor(idOf(token));
@@ -183,7 +184,7 @@ export class Locks {
   }
 
   /** Reads the first place, and those behind it that ask in case the first is dead. */
-  async #queue(keys: LockKeys): Promise<readonly Pair[]> {
+  async #readQueue(keys: LockKeys): Promise<readonly Pair[]> {
     const does = [operation.first(keys.queue, 1 + alarms.length)];
     const { results } = await transact(this.#access.gateway, { does }, 'repeatable');
     return results[0] ?? [];

@@ -8,10 +8,10 @@ import type { Access, Claim, Locks } from './locks.js';
 import { compare, operation, transact } from './transactions.js';
 
 /** How often at most a request starts over because the lock or its place has changed meanwhile. */
-const mostRounds = 20;
+const maxRounds = 20;
 
 /** A refusal, or the token may take the lock if that was last changed at `revision`. */
-export type Turn = Extract<Attempt, { granted: false }> | { readonly revision: number };
+export type JoinResult = Extract<Attempt, { granted: false }> | { readonly revision: number };
 
 export class Queue {
   readonly #access: Access;
@@ -25,11 +25,11 @@ export class Queue {
   }
 
   /** If the token cannot take the lock now, adds it to the end of the queue, or renews its place. */
-  async join(claim: Claim, patience: number): Promise<Turn> {
+  async join(claim: Claim, patience: number): Promise<JoinResult> {
     const { gateway, leases, reservations } = this.#access;
     const { keys, token } = claim;
     const [place, id] = [keys.place(token), idOf(token)];
-    for (let round = 0; round < mostRounds; round++) {
+    for (let round = 0; round < maxRounds; round++) {
       const reads = [
         operation.read(keys.lock),
         operation.read(place),
@@ -42,15 +42,15 @@ export class Queue {
       if (revision !== undefined) return { revision };
       const rank = places.findIndex(({ key }) => key === place);
       const ahead = rank < 0 ? places.length : rank;
-      const kept = keptFor(patience, ahead);
+      const placeFor = keptFor(patience, ahead);
       this.#watches.addPlace(keys, id, token, ahead);
       const hasPlace = own?.lease
         ? (await leases.keepAlive(own.lease)) > 0
-        : await this.#add(claim, kept);
+        : await this.#add(claim, placeFor);
       if (hasPlace) {
         const retryAfter =
           held && isReservation(held.value) ? reservations.timeLeft(held) : undefined;
-        return { granted: false, placeFor: kept, ...(ahead === 0 && { retryAfter }) };
+        return { granted: false, placeFor, ...(ahead === 0 && { retryAfter }) };
       }
       this.#watches.removePlace(keys, id);
     }
@@ -58,10 +58,10 @@ export class Queue {
   }
 
   /** Resolves to false if the lock has come free, or the place already exists. */
-  #add({ keys, token }: Claim, kept: number): Promise<boolean> {
+  #add({ keys, token }: Claim, placeFor: number): Promise<boolean> {
     const { gateway, leases } = this.#access;
     const place = keys.place(token);
-    return leases.use(kept, async (lease) => {
+    return leases.use(placeFor, async (lease) => {
       const { succeeded } = await transact(gateway, {
         when: [compare.exists(keys.lock), compare.created(place, 0)],
         does: [operation.put(place, '', lease)],

@@ -7,7 +7,7 @@ import { reservationTtl } from '../shared/queue-policy.js';
 import type { Pair } from './answers.js';
 
 /** The limit of remembered reservations. Nothing else removes those of locks that are no longer used. */
-const most = 1_000;
+const maxRemembered = 1_000;
 
 export class Reservations {
   /** By the key of the lock: the revision of the reservation, and when this store first saw it, by the monotonic clock. */
@@ -20,7 +20,7 @@ export class Reservations {
     if (known?.revision === modRevision) return Math.max(0, known.since + reservationTtl - now);
     this.#seen.delete(key);
     const [oldest] = this.#seen.keys();
-    if (this.#seen.size >= most && oldest !== undefined) this.#seen.delete(oldest);
+    if (this.#seen.size >= maxRemembered && oldest !== undefined) this.#seen.delete(oldest);
     this.#seen.set(key, { revision: modRevision, since: now });
     return reservationTtl;
   }

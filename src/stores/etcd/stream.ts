@@ -55,7 +55,7 @@ export class WatchStream {
   async #keepOpen(opened: () => void, failed: (error: unknown) => void): Promise<void> {
     let wasUp = false;
     let pauses = growingPauses(shortestPause, longestPause);
-    const isOpen = () => {
+    const onOpen = () => {
       this.#isUp = true;
       if (wasUp) this.#events.restored();
       wasUp = true;
@@ -64,7 +64,7 @@ export class WatchStream {
     };
     for (let tries = 1; !this.#isClosed; tries++) {
       try {
-        await this.#follow(isOpen);
+        await this.#follow(onOpen);
       } catch (error) {
         if (!wasUp && tries >= this.#gateway.size) return failed(error);
       }
@@ -74,7 +74,7 @@ export class WatchStream {
   }
 
   /** Opens the stream and reads it. Resolves or rejects when it ends. */
-  async #follow(isOpen: () => void): Promise<void> {
+  async #follow(onOpen: () => void): Promise<void> {
     const body = this.#watched.map((create_request) => JSON.stringify({ create_request })).join('');
     const { request, refused } = await this.#gateway.open('watch', body);
     this.#request = request;
@@ -91,7 +91,7 @@ export class WatchStream {
         throw new Error(`etcd ended the watch: ${result.cancel_reason}`);
       }
       revisionOf(result);
-      if (result.created === true && ++created === this.#watched.length) isOpen();
+      if (result.created === true && ++created === this.#watched.length) onOpen();
       for (const event of list(result.events, message)) {
         const pair = pairOf(Object(event.kv) as Json);
         this.#events.change({ pair, isRemoval: event.type === 'DELETE' });

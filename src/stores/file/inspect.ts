@@ -10,13 +10,13 @@ import { directoryName, isDirectoryName, parseState, stateName, wallTime } from 
 import { States } from './state-directory.js';
 
 /** A listing that runs during a rename may miss the state. */
-const mostListings = 20;
+const maxListings = 20;
 
 export function inspectFiles(directory: string): Inspector {
   /** Unlike the store, it removes no leftovers, and also reads the directory of another user. */
   async function read(folder: string): Promise<ListedLock | undefined> {
     const path = join(directory, folder);
-    for (let round = 0; round < mostListings; round++) {
+    for (let round = 0; round < maxListings; round++) {
       const files = await unlessMissing(readdir(path));
       if (!files) break;
       const [state] = files.flatMap((file) => parseState(file) ?? []);

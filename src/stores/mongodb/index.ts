@@ -102,8 +102,8 @@ export class MongoStore implements LockStore {
     owner?: LeaseOwner,
   ): Promise<boolean> {
     checkRequest('extend', token, ttl);
-    const named = owner && { owner: { $literal: ownerRecord(token, owner) } };
-    const change = [{ $set: { ...heldFor(token, Math.ceil(ttl)), ...named } }];
+    const ownerField = owner && { owner: { $literal: ownerRecord(token, owner) } };
+    const change = [{ $set: { ...heldFor(token, Math.ceil(ttl)), ...ownerField } }];
     const isExtended = await this.#requests.update(heldBy(name, token), change);
     return isExtended || this.#locks.extend(name, token, ttl, owner);
   }
@@ -163,8 +163,8 @@ export class MongoStore implements LockStore {
     const lock = lockIn(found);
     const swap = (fence: number) => {
       const next = documentOf(_id, lock, fence, now.getTime());
-      const ofPlace = placeUpdate(found, next);
-      if (ofPlace) return this.#requests.update(...ofPlace);
+      const placeOnly = placeUpdate(found, next);
+      if (placeOnly) return this.#requests.update(...placeOnly);
       return this.#requests.replace(unchanged(found), next);
     };
     return { lock, now: now.getTime(), fence, swap };

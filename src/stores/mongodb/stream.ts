@@ -24,7 +24,7 @@ const newPauses = () => growingPauses(1_000, 60_000);
 export class WakeUpStream {
   readonly #open: (pipeline: object[]) => Stream;
   readonly #timeout: number;
-  readonly #name = randomBytes(12).toString('hex');
+  readonly #mailbox = randomBytes(12).toString('hex');
   /** By the id of the lock's document. */
   readonly #watchers = new Watchers();
   #stream: Stream | undefined;
@@ -41,7 +41,7 @@ export class WakeUpStream {
 
   /** The address at which other processes can wake this one; empty while the stream is not open. */
   get mailbox(): string {
-    return this.#isOpen ? this.#name : '';
+    return this.#isOpen ? this.#mailbox : '';
   }
 
   isWatched(id: string): boolean {
@@ -67,7 +67,9 @@ export class WakeUpStream {
   }
 
   async #start(): Promise<void> {
-    const mine = { 'fullDocument.calls': { $elemMatch: { mailbox: { $in: [this.#name, null] } } } };
+    const mine = {
+      'fullDocument.calls': { $elemMatch: { mailbox: { $in: [this.#mailbox, null] } } },
+    };
     const stream = this.#open([
       // Only replacements carry wake-ups. Their events have the whole document, with the tokens of other processes.
       { $match: { operationType: 'replace', ...mine } },
@@ -88,8 +90,8 @@ export class WakeUpStream {
   /** Reads the stream until it fails. After a failover, the client resumes the stream by itself. */
   async #listen(stream: Stream, first: Promise<unknown>): Promise<void> {
     try {
-      this.#hear(await first);
-      for (;;) this.#hear(await stream.next());
+      this.#deliver(await first);
+      for (;;) this.#deliver(await stream.next());
     } catch {
       if (this.#stream === stream) await this.#reopen();
     }
@@ -114,10 +116,10 @@ export class WakeUpStream {
     this.#isOpen = false;
   }
 
-  #hear(event: unknown): void {
+  #deliver(event: unknown): void {
     const { fullDocument } = Object(event) as { fullDocument?: LockDocument };
     for (const { mailbox, after } of fullDocument?.calls ?? []) {
-      if (mailbox !== undefined && mailbox !== this.#name) continue;
+      if (mailbox !== undefined && mailbox !== this.#mailbox) continue;
       this.#watchers.wake(fullDocument?._id ?? '', { after });
     }
   }

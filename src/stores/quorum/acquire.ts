@@ -40,14 +40,14 @@ export async function acquireMajority(
   members: readonly Member[],
   majority: number,
   request: VoteRequest,
-  limit: number,
+  timeLimit: number,
 ): Promise<Attempt> {
   const { name, token, ttl } = request;
-  const ask = (member: Member) => member.acquire(request, limit);
-  const undo = (member: Member) => member.undoAcquire(name, token, limit);
+  const ask = (member: Member) => member.acquire(request, timeLimit);
+  const undo = (member: Member) => member.undoAcquire(name, token, timeLimit);
   const poll = new Poll<Member, Attempt>(majority, ({ granted }) => granted);
   poll.ask(members, ask);
-  const maxTime = Math.min(limit, ttl) / 2;
+  const maxTime = Math.min(timeLimit, ttl) / 2;
   const end = clock.monotonic() + maxTime;
   let maxPauses: Iterator<number, never> | undefined;
   for (let round = 1; ; round++) {
@@ -78,16 +78,16 @@ async function awaitMajority(poll: Poll<Member, Attempt>, majority: number): Pro
 }
 
 /**
- * Waits until the poll is decided, for `limit` milliseconds at most. Unless it is won, members that have not
+ * Waits until the poll is decided, for `timeLimit` milliseconds at most. Unless it is won, members that have not
  * answered then get another `answerTime`: waiting for a grant costs less than releasing one that arrives later.
  */
 async function awaitRest(
   poll: Poll<Member, Attempt>,
   answerTime: number,
-  limit: number,
+  timeLimit: number,
 ): Promise<void> {
   const isOver = () => poll.isWon || poll.isFailed;
-  await poll.until(() => isOver() || poll.isLost, limit);
+  await poll.until(() => isOver() || poll.isLost, timeLimit);
   await poll.until(isOver, answerTime);
 }
 

@@ -42,9 +42,9 @@ export class CheckedStore {
     owner?: LeaseOwner,
   ): Promise<boolean> {
     const limit = isShared ? Infinity : 1;
-    const named = this.#store.ownerLabel ? owner : undefined;
+    const recordedOwner = this.#store.ownerLabel ? owner : undefined;
     return parseBoolean(
-      await this.#backlog.send(() => this.#store.extend(name, token, ttl, limit, named)),
+      await this.#backlog.send(() => this.#store.extend(name, token, ttl, limit, recordedOwner)),
     );
   }
 

@@ -103,7 +103,7 @@ export class QuorumStore implements LockStore {
     checkRequest('acquire', token, ttl);
     const request = { name, token, ttl, isShared };
     try {
-      return await acquireMajority(this.#members, this.#majority, request, this.#limit);
+      return await acquireMajority(this.#members, this.#majority, request, this.#memberTimeLimit);
     } catch (error) {
       // All processes mark a finished period with the same token, so a release could remove another's mark.
       if (token !== doneToken)
@@ -132,7 +132,7 @@ export class QuorumStore implements LockStore {
     const request = { name, token, ttl, isShared: limit > 1 };
     const end = clock.monotonic() + ttl;
     const asked = this.#members.map((member) => {
-      const answer = member.extend(request, this.#limit, owner);
+      const answer = member.extend(request, this.#memberTimeLimit, owner);
       return { member, answer };
     });
     const poll = new Poll<(typeof asked)[number], boolean>(this.#majority, (isHeld) => isHeld);
@@ -153,7 +153,7 @@ export class QuorumStore implements LockStore {
   async release(name: string, token: string): Promise<boolean> {
     checkRequest('release', token, 0);
     const poll = new Poll<Member, boolean>(this.#majority, (wasHeld) => wasHeld);
-    poll.ask(this.#members, (member) => member.release(name, token, this.#limit));
+    poll.ask(this.#members, (member) => member.release(name, token, this.#memberTimeLimit));
     const start = clock.monotonic();
     await poll.until(() => poll.isWon || poll.isLost || poll.isFailed);
     // The others get as long again, so that the lock is usually free at every member when this resolves.
@@ -175,7 +175,7 @@ export class QuorumStore implements LockStore {
       member.watch(name, () => {
         const now = clock.monotonic();
         wokenAt.set(member, now);
-        const recent = [...wokenAt.values()].filter((time) => time > now - this.#limit);
+        const recent = [...wokenAt.values()].filter((time) => time > now - this.#memberTimeLimit);
         if (recent.length >= this.#majority && !isClosed) wake();
       });
     const watches = this.#members.map(open);
@@ -198,10 +198,10 @@ export class QuorumStore implements LockStore {
    */
   async settled(): Promise<void> {
     const all = this.#members.map((member) => member.settled());
-    await Promise.race([Promise.all(all), idlePause(this.#limit)]);
+    await Promise.race([Promise.all(all), idlePause(this.#memberTimeLimit)]);
   }
 
-  get #limit(): number {
+  get #memberTimeLimit(): number {
     return this.timeout * shareOfTimeout;
   }
 }

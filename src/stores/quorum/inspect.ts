@@ -52,14 +52,14 @@ export function inspectQuorum(members: readonly Promise<Inspector>[]): Inspector
     for (const holder of views.flatMap(({ holders }) => holders)) {
       byToken.set(hashOf(holder), [...(byToken.get(hashOf(holder)) ?? []), holder]);
     }
-    const least = majority - (members.length - views.length);
+    const minVotes = majority - (members.length - views.length);
     const mayHaveMajority = (holder: Holder) =>
-      Number(byToken.get(hashOf(holder))?.length) >= least;
+      Number(byToken.get(hashOf(holder))?.length) >= minVotes;
     const usable = views.filter((view) => !view.isForeign && view.holders.every(mayHaveMajority));
     const isBlocked = usable.length < majority;
     if (isBlocked && byToken.size === 0) return foreignKey(name);
     const holders = [...byToken.values()]
-      .filter(({ length }) => isBlocked || length >= least)
+      .filter(({ length }) => isBlocked || length >= minVotes)
       .map(holderWith);
     return { name, holders, waiting: undefined };
   }

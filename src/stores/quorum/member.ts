@@ -3,13 +3,13 @@ import { clock } from '../../base/clock.js';
 import { defaults } from '../../base/defaults.js';
 import { giveBack } from '../../base/give-back.js';
 import { PendingRequests } from '../../base/pending.js';
-import { within } from '../../base/time-limit.js';
+import { within } from '../../base/time-timeLimit.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { BusyError } from '../shared/busy.js';
 import { CheckedStore } from './checked-store.js';
 import { type Vote, type VoteRequest, Votes } from './votes.js';
 
-/** Its methods reject after `limit` milliseconds, or after the store's own `timeout` if that is shorter. */
+/** Its methods reject after `timeLimit` milliseconds, or after the store's own `timeout` if that is shorter. */
 export class Member {
   readonly #store: CheckedStore;
   readonly #timeout: number;
@@ -27,11 +27,11 @@ export class Member {
    * Rejects at once while a release of the same token is in flight, or may still be carried out late: it could undo
    * this acquire.
    */
-  async acquire(request: VoteRequest, limit: number): Promise<Attempt> {
+  async acquire(request: VoteRequest, timeLimit: number): Promise<Attempt> {
     const vote = this.#votes.findOrAdd(request);
     if (vote.givenBack) throw new BusyError('it has yet to give back what it granted before');
     vote.isAbandoned = false;
-    return this.#within(limit, this.#acquire(vote, request.ttl));
+    return this.#within(timeLimit, this.#acquire(vote, request.ttl));
   }
 
   /**
@@ -53,12 +53,12 @@ export class Member {
    * Also rejects if the member has extended the lease, but may still carry out an earlier extension that would shorten
    * it again. That happens after a majority has answered the earlier extension, and this member has not.
    */
-  async extend(request: VoteRequest, limit: number, owner?: LeaseOwner): Promise<boolean> {
+  async extend(request: VoteRequest, timeLimit: number, owner?: LeaseOwner): Promise<boolean> {
     const { ttl } = request;
     const vote = this.#votes.findOrAdd(request);
     vote.lastExtension = { ttl, start: clock.monotonic() };
     const isCertain = vote.extensions.certainLife(ttl) === ttl;
-    const isHeld = await this.#within(limit, this.#extend(vote, ttl, owner));
+    const isHeld = await this.#within(timeLimit, this.#extend(vote, ttl, owner));
     if (isHeld && !isCertain) throw new Error('an earlier extension may still shorten its life');
     return isHeld;
   }
@@ -86,10 +86,10 @@ export class Member {
   }
 
   /** If the release fails, or an acquire may still follow it, it is repeated in the background. */
-  async release(name: string, token: string, limit: number): Promise<boolean> {
+  async release(name: string, token: string, timeLimit: number): Promise<boolean> {
     const vote = this.#votes.findOrAdd({ name, token, ttl: 0, isShared: false });
     const isLast = vote.acquires.isOver;
-    const answer = this.#within(limit, this.#release(vote));
+    const answer = this.#within(timeLimit, this.#release(vote));
     if (vote.givenBack) return answer;
     const settle = () => (isLast ? this.#votes.delete(vote) : this.#giveBack(vote));
     vote.givenBack = answer.then(settle, () => this.#giveBack(vote));
@@ -97,8 +97,8 @@ export class Member {
   }
 
   /** Releases what the member holds for the token, or may still grant to it. A no-op if that is certainly nothing. */
-  async undoAcquire(name: string, token: string, limit: number): Promise<void> {
-    if (this.#votes.find(name, token)) await this.release(name, token, limit);
+  async undoAcquire(name: string, token: string, timeLimit: number): Promise<void> {
+    if (this.#votes.find(name, token)) await this.release(name, token, timeLimit);
   }
 
   watch(name: string, wake: () => void): Promise<AsyncDisposable> {
@@ -151,7 +151,7 @@ export class Member {
   }
 
   /** The timer does not keep the process alive. The core has one that does. */
-  #within<T>(limit: number, answer: Promise<T>): Promise<T> {
-    return within(Math.min(limit, this.#timeout), 'no answer', answer, 'idle');
+  #within<T>(timeLimit: number, answer: Promise<T>): Promise<T> {
+    return within(Math.min(timeLimit, this.#timeout), 'no answer', answer, 'idle');
   }
 }

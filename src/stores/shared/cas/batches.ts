@@ -19,8 +19,8 @@ export class Batches<Operation extends { readonly isUrgent: boolean }> {
   readonly #inFlight: { readonly start: number; readonly isUrgent: boolean }[] = [];
   #waiting: Operation[] = [];
   /** Whether one of the waiting operations is urgent. */
-  #isUrgent = false;
-  #stall = shortestStall;
+  #hasUrgentWaiting = false;
+  #stalledAfter = shortestStall;
   #timer: unknown;
 
   /**
@@ -34,28 +34,28 @@ export class Batches<Operation extends { readonly isUrgent: boolean }> {
 
   add(operation: Operation): void {
     this.#waiting.push(operation);
-    this.#isUrgent ||= operation.isUrgent;
+    this.#hasUrgentWaiting ||= operation.isUrgent;
     if (operation.isUrgent || this.#waiting.length === 1) this.#schedule();
   }
 
   #schedule(): void {
     clock.clearTimer(this.#timer);
-    const ahead = this.#inFlight.findLast(({ isUrgent }) => isUrgent || !this.#isUrgent);
-    const wait = ahead ? ahead.start + this.#stall - clock.monotonic() : 0;
+    const ahead = this.#inFlight.findLast(({ isUrgent }) => isUrgent || !this.#hasUrgentWaiting);
+    const wait = ahead ? ahead.start + this.#stalledAfter - clock.monotonic() : 0;
     if (wait > 0) this.#timer = clock.setTimer(() => this.#schedule(), wait, 'idle');
     else void this.#sendWaiting();
   }
 
   async #sendWaiting(): Promise<void> {
-    const batch = { start: clock.monotonic(), isUrgent: this.#isUrgent };
+    const batch = { start: clock.monotonic(), isUrgent: this.#hasUrgentWaiting };
     this.#inFlight.push(batch);
-    this.#isUrgent = false;
+    this.#hasUrgentWaiting = false;
     const again = await this.#send(this.#waiting.splice(0));
     this.#inFlight.splice(this.#inFlight.indexOf(batch), 1);
     const took = clock.monotonic() - batch.start;
-    this.#stall = Math.min(Math.max(shortestStall, 2 * took), longestStall);
+    this.#stalledAfter = Math.min(Math.max(shortestStall, 2 * took), longestStall);
     this.#waiting = again.concat(this.#waiting);
-    this.#isUrgent ||= again.some(({ isUrgent }) => isUrgent);
+    this.#hasUrgentWaiting ||= again.some(({ isUrgent }) => isUrgent);
     if (this.#waiting.length > 0) outsideCallers(() => this.#schedule());
     else if (this.#inFlight.length === 0) this.#onIdle();
   }

@@ -29,7 +29,7 @@ export interface LockSnapshot {
  * Reads a lock. `first` is given if the batch begins with an attempt: a store that can grant it in the same request
  * returns the lock with that holder, and saves the swap.
  */
-type Find = (name: string, first?: AcquireRequest) => Promise<LockSnapshot>;
+type ReadLock = (name: string, first?: AcquireRequest) => Promise<LockSnapshot>;
 
 type Apply<T> = (lock: QueuedLock, now: number, nextFence: () => number) => T;
 
@@ -55,14 +55,14 @@ export class CasLocks {
   /** By name. An object, not a Map: `lease/local-locks.ts` says why. */
   readonly #batches: Record<string, Batches<Operation>> = Object.create(null);
   readonly #timeout: number;
-  readonly #find: Find;
+  readonly #find: ReadLock;
   readonly #mailbox: () => string;
 
   /**
    * @param timeout for a whole operation, in milliseconds.
    * @param mailbox returns the address at which other processes can wake this one; empty while they cannot.
    */
-  constructor(timeout: number, find: Find, mailbox: () => string = () => '') {
+  constructor(timeout: number, find: ReadLock, mailbox: () => string = () => '') {
     this.#timeout = timeout;
     this.#find = find;
     this.#mailbox = mailbox;
