@@ -7,9 +7,12 @@ import type { ConnectionHints } from './base/connection-hints.js';
 /**
  * Where locks live: a thin layer over the atomic operations of a system that all servers share.
  *
- * A method answers, or throws what the client throws. It never guesses: a reply that is not exactly one of those
- * expected is an error, neither a grant nor a refusal. The core sets a time limit for each call that acquires, extends
- * or releases a lock, repeats it where that is safe, and wraps its errors in a `StoreError`.
+ * Each method returns the server's answer, or throws the client's error. It must treat an unexpected reply as an error,
+ * never as a grant or a refusal. The core sets a time limit for each call that acquires, extends or releases a lock,
+ * repeats the call where that is safe, and wraps its errors in a `StoreError`.
+ *
+ * Only `acquire`, `extend` and `release` are required. The package's `docs/custom-store.md` shows how to write them,
+ * and `docs/custom-store-features.md` describes the optional members.
  */
 export interface LockStore {
   /** Time to live of a lease that specifies none, in milliseconds. Default: 30 000. */
@@ -37,15 +40,15 @@ export interface LockStore {
   readonly ordered?: boolean | undefined;
 
   /**
-   * `unlimited`: `acquireShared` lets in any number of holders, but cannot enforce a finite limit. Absent if the store
-   * can.
+   * Set to `unlimited` if `acquireShared` lets in any number of holders, and cannot enforce a finite limit. Leave it
+   * out if the store can count holders.
    */
   readonly limits?: 'unlimited' | undefined;
 
   /**
    * How many attempts may be in flight at once: at least 1, and few enough to leave a connection for renewals and
-   * releases. Further attempts wait in the core, and fail if that takes too long. The core reads it anew while they
-   * wait, so a store can raise it while a request waits without using a connection. Default: no limit.
+   * releases. Further attempts wait in the core, and fail if that takes too long. The core keeps reading this property
+   * while they wait. So a store can raise the limit while one of its requests needs no connection. Default: no limit.
    */
   readonly maxAttemptsInFlight?: number | undefined;
 
@@ -56,8 +59,8 @@ export interface LockStore {
   readonly sharesRefusals?: boolean | undefined;
 
   /**
-   * Set by a store that records who holds a lock: the `label` that `extend` gets, or true for the host name and the
-   * process id. The first renewal of a lease then comes within ten seconds. Default: false.
+   * Set by a store that records who holds a lock. The core passes this text to `extend` as `owner.label`; true stands
+   * for the host name and the process id. The first renewal of a lease then comes within ten seconds. Default: false.
    */
   readonly ownerLabel?: string | boolean | undefined;
 
@@ -66,29 +69,29 @@ export interface LockStore {
    * in one atomic step. A token that already holds the lock is granted it again, with the same fence and expiry: so the
    * core can repeat a request whose reply was lost.
    *
-   * `patience` is given if the caller waits for the lock. If refused, it asks again with the same token within that
-   * many milliseconds, or within the `placeFor` of the refusal. Stores without a queue ignore it.
+   * `patience` is given if the caller waits for the lock. If refused, the caller asks again with the same token within
+   * that many milliseconds, or within the `placeFor` of the refusal. Stores without a queue ignore it.
    *
    * A store with a queue puts a refused token at the end, unless it is in the queue already. On a release, it reserves
-   * the lock for the first token in the queue, and refuses all others until that one asks, for about a second at most.
-   * If it cannot notify a token when its turn comes, it answers with `ahead`.
+   * the lock for the first token in the queue, and refuses all others until that token asks, for about a second at
+   * most. If the store cannot notify a token when its turn comes, it answers with `ahead`.
    *
    * The core leaves `patience` out of the first request of a caller, unless the store has no `watch`.
    */
   acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt>;
 
   /**
-   * Gives the lock to `token` beside others, if fewer than `limit` hold it and nobody holds it exclusively, that is, by
-   * `acquire`. `limit` is what this caller allows: a whole number of at least 2, or `Infinity`. In all else it works as
-   * `acquire` does. One token always uses the same of the two methods; `extend` and `release` work for both.
+   * Adds `token` to the holders of the lock, if fewer than `limit` tokens hold it and nobody holds it exclusively, that
+   * is, by `acquire`. `limit` is what this caller allows: a whole number of at least 2, or `Infinity`. In all else it
+   * works as `acquire` does. One token always uses the same of the two methods; `extend` and `release` work for both.
    *
    * If a holder repeats its request, it keeps its expiry, but may get a new, higher fence. So a store need not keep the
    * fence of each holder.
    *
    * Each holder has an expiry of its own, and `retryAfter` is the time until the first of them expires. There is one
    * queue for all callers. While others are in it, a new request is refused even if there is room. One exception: if
-   * nobody holds the lock, and it is not reserved, the request is granted at once, since those in the queue may be
-   * dead.
+   * nobody holds the lock, and it is not reserved, the request is granted at once, since the waiting processes may have
+   * died.
    *
    * Optional: without it, only one token at a time can hold a lock.
    */
@@ -106,7 +109,7 @@ export interface LockStore {
    * Lets the lock expire in `ttl` milliseconds from now, sooner or later than before, if `token` still holds it, in one
    * atomic step. Resolves to false if it does not; then nothing was changed or created.
    *
-   * `limit` is the one with which the token acquired the lock. A store made of other stores needs it to take the lock
+   * `limit` is the limit with which the token acquired the lock. A store made of other stores needs it to take the lock
    * again in a store that has lost it; all other stores ignore it.
    *
    * `owner` is given only to a store with an `ownerLabel`, and not with every extension.
@@ -140,7 +143,7 @@ export interface LockStore {
    * Passes the lock from `token` to `heir`, for `ttl` milliseconds, by a statement that it sends through `query`, which
    * belongs to a transaction of the caller. That takes effect when the transaction commits; until it ends, nobody else
    * can take the lock. Resolves to false if `token` does not hold the lock by the server's clock; then nothing was
-   * changed. It repeats nothing, since after an error the transaction must be rolled back.
+   * changed. The store must not retry the statement, since after an error the transaction must be rolled back.
    *
    * Optional, for stores that keep their locks in a database: `once` can then mark a period as done in the same
    * transaction as its results.
@@ -170,9 +173,9 @@ export interface LockStore {
   readonly dlockInMemory?: boolean | undefined;
 }
 
-/** Who holds a lease, for people who look at the store. */
+/** Describes the process that holds a lease, for an operator who inspects the store. */
 export interface LeaseOwner {
-  /** Such as `web-3 pid 4711`. */
+  /** Names the process, such as `web-3 pid 4711`. */
   readonly label: string;
   /** When the process got the lease, by its own clock, in milliseconds since 1970. */
   readonly since: number;
@@ -185,8 +188,8 @@ export interface LeaseOwner {
 export type Query = (text: string, values: unknown[]) => Promise<unknown>;
 
 /**
- * What a store that keeps a queue can tell a process that it wakes. `token` is the one whose turn it is, so that no
- * other token has to ask. `after`: ask in that many milliseconds, unless other news comes first.
+ * The details that a store with a queue can pass to `wake`. If `token` is given, only the process with that token needs
+ * to ask for the lock. If `after` is given, the process asks in that many milliseconds, unless it is woken earlier.
  */
 export interface News {
   readonly token?: string | undefined;
@@ -197,7 +200,7 @@ export interface News {
 export type Attempt =
   | {
       granted: true;
-      /** Strictly grows from one holder of the lock to the next. Absent where the store cannot promise that. */
+      /** Strictly grows from one holder of the lock to the next. Absent where the store cannot guarantee that. */
       fence?: number | undefined;
     }
   | {
@@ -218,8 +221,8 @@ export type Attempt =
        */
       placeFor?: number | undefined;
       /**
-       * How many others are before the token in the queue, if the store cannot notify it when its turn comes. The fewer
-       * they are, the more often the caller asks.
+       * How many tokens are ahead of this token in the queue. Given by a store that cannot notify the caller when its
+       * turn comes. The nearer the caller is to the front, the more often it asks.
        */
       ahead?: number | undefined;
     };

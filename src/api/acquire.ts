@@ -1,4 +1,4 @@
-/** `tryAcquire` and `acquire`. */
+/** `tryAcquire` asks the store once, through `lease/attempt.ts`. `acquire` waits in `waiting/local-queue.ts`. */
 
 import { now } from '../base/clock.js';
 import type { WithDurations } from '../base/duration.js';
@@ -75,7 +75,7 @@ export function timedOut(lock: Lock, { wait }: ResolvedOptions): AcquireTimeoutE
   return new AcquireTimeoutError(message, { lock: lock.name });
 }
 
-/** Tries once, or waits, as `wait` says. Null: somebody else holds the lock, and still did after `wait`. */
+/** Tries once if `wait` is 0, and otherwise waits. Resolves to null if the lock is still held after `wait`. */
 export async function acquireOrWait(
   lock: Lock,
   options: ResolvedOptions,
@@ -99,8 +99,8 @@ export async function acquireOrWait(
 async function tryNow(lock: Lock, options: ResolvedOptions): Promise<HeldLease | null> {
   const { signal, limit } = options;
   signal?.throwIfAborted();
-  // The store does not know of a caller that waits for leases of this process. If it let in others who share the lock,
-  // that caller could wait forever.
+  // A writer that waits for readers of its own process has no place in the store's queue. The store would keep letting
+  // in new readers, and the writer could wait forever. So new readers are refused here.
   if (limit > 1 && LocalLock.find(lock.store, lock.name)?.queue?.isBlockedByLeases) return null;
   const outcome = await attempt(lock, options, { signal });
   return outcome instanceof HeldLease ? inTime(outcome, options) : null;

@@ -16,8 +16,8 @@ import type { LockStore } from '../store.js';
  * Takes over a lease that another process has handed over, if the store says that it is still held.
  *
  * @param ticket what `handOver` returned. Only one process may adopt it.
- * @param options `ttl` is at most that of the ticket, since a renewal by the last holder may still arrive, and reset
- * the ttl to that. `maxHold` counts from the adoption, and that of the last holder no longer applies.
+ * @param options `ttl` is cut to the ticket's ttl, since a late renewal by the last holder may still reset the lock to
+ * that ttl. `maxHold` counts from the adoption; the last holder's `maxHold` no longer applies.
  * @returns the lease, or null if it has expired or was released.
  * @throws {@link StoreError} the store did not answer in time, or not at all. Try the ticket again, or let the lock
  * expire.
@@ -37,7 +37,8 @@ export async function adopt(
   const start = now();
   const request = new LockRequest({ store, name }, token, resolved);
   request.fence = fence;
-  // At once, or the store would still show the last holder. But an earlier try may have failed because of it.
+  // Send the new owner at once, or the store would still show the last holder. Leave it out if this ticket was tried
+  // before, since writing the owner may have made that request fail.
   const owner = extensionsOf.has(token) ? undefined : ownerOf(store, 0);
   const extensions = earlierExtensions(token);
   request.extensions = extensions;
@@ -52,10 +53,13 @@ export async function adopt(
 
 /** The extensions of each ticket that may still arrive, by its token. */
 const extensionsOf = new Map<string, PendingExtensions>();
-/** Each adoption adds one ticket, and looks at the next few to forget those that are over. */
+/** A cursor in `extensionsOf`. Each adoption advances it, and drops tickets whose extensions can no longer arrive. */
 let sweep: Iterator<[string, PendingExtensions], undefined> | undefined;
 
-/** Extensions by failed attempts to adopt the ticket may still arrive, and shorten the ttl of a later attempt. */
+/**
+ * The extensions that failed calls of `adopt` have sent for this token. They may still reach the store, and shorten the
+ * ttl that a later call has set.
+ */
 function earlierExtensions(token: string): PendingExtensions {
   for (let step = 0; step < 4; step++) {
     sweep ??= extensionsOf.entries();

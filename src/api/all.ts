@@ -28,14 +28,14 @@ import { acquireOrWait, timedOut } from './acquire.js';
  * await importCatalogue(leases.signal);
  * ```
  *
- * They are taken one after the other, always in the same order. So if several processes try at the same moment, one of
- * them gets all of its locks, as with a single lock. A name that is given twice counts once.
+ * The locks are taken one after the other, always in the same order. So if several processes try at the same moment,
+ * one of them gets all of its locks, as with a single lock. A name that is given twice counts once.
  *
- * @param names at least one. Each is as for `tryAcquire`.
+ * @param names at least one name. A name is any text that is not empty and does not begin with NUL.
  * @param options apply to each lease. `minHold` counts from when that lock was taken, `maxHold` from when all were.
  * @returns the leases, or null if the store says that somebody else holds one of the locks. Locks that were taken by
  * then are released in the background.
- * @throws {@link StoreError} the store could not be reached, or a lease was lost before all locks were taken. Those
+ * @throws {@link StoreError} the store could not be reached, or a lease was lost before all locks were taken. The locks
  * that were taken are released.
  * @throws TypeError or RangeError for invalid arguments, before any request.
  */
@@ -57,11 +57,12 @@ export async function tryAcquireAll(
  * await transfer(leases.signal);
  * ```
  *
- * They are taken one after the other, always in the same order, whatever the order of `names`. So callers of this
+ * The locks are taken one after the other, always in the same order, whatever the order of `names`. So callers of this
  * function never deadlock with each other; callers that take one lock while they hold another still can. The locks that
  * are taken first are renewed until all are taken.
  *
- * @param names at least one. Each is as for `acquire`. A name that is given twice counts once.
+ * @param names at least one name. A name is any text that is not empty and does not begin with NUL. A name that is
+ * given twice counts once.
  * @param options apply to each lease. `minHold` counts from when that lock was taken, `maxHold` from when all were.
  * `wait` is for all locks together.
  * @throws {@link AcquireTimeoutError} `wait` ran out while somebody else held the lock that the error names.
@@ -84,7 +85,7 @@ export async function acquireAll(
 interface Wanted {
   /** In the order in which every process takes them. */
   readonly names: readonly string[];
-  /** They apply to each lock. */
+  /** The options for each of the locks. */
   readonly options: ResolvedOptions;
 }
 

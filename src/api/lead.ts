@@ -34,13 +34,13 @@ import { runUnder } from './locked.js';
  * throw the reason of the signal, an error with that as its cause, or an `AbortError`. This process cannot lead again
  * before the body has ended, since it never runs two bodies at once.
  *
- * During an outage of the store, it goes on trying, with pauses that grow from a second to a third of the ttl. Once its
- * attempts have failed for a ttl, it warns with `DLOCK_CANNOT_LEAD`, once for each outage.
+ * During an outage of the store, `lead` goes on trying, with pauses that grow from a second to a third of the ttl. Once
+ * its attempts have failed for a ttl, it warns with `DLOCK_CANNOT_LEAD`, once for each outage.
  *
  * @returns the value of the body, if the lock was held until the body ended. The lock is then free for others. If the
  * lease was lost before, somebody else may lead already, and this process waits to lead again.
- * @throws what `body` threw, unless the body ended because `lease.signal` had aborted: an error must not be repeated
- * term after term.
+ * @throws what `body` threw, unless the body ended because `lease.signal` had aborted. A body that fails is not started
+ * again.
  * @throws the reason of `signal`, if it aborts: after the body has ended, and the lock was released.
  * @throws TypeError or RangeError for invalid arguments, before any request.
  */
@@ -63,7 +63,8 @@ export async function lead<T>(
       const isLost = lease.signal.aborted && error === lease.signal.reason;
       if (!isLost) throw error;
     } finally {
-      // Otherwise keep the listeners: a failed body may have left work running that must hear of a shutdown.
+      // A signal that has not aborted keeps its listeners: a failed body may have left work running that must hear of a
+      // shutdown.
       if (lease.signal.aborted) dropListeners(lease.signal);
     }
   }
@@ -98,7 +99,7 @@ async function campaign(lock: Lock, options: ResolvedOptions): Promise<HeldLease
 /** A series of failed attempts. */
 interface Outage {
   readonly pauses: ReturnType<typeof growingPauses>;
-  /** By the monotonic clock. Infinity after the warning. */
+  /** When to warn of the outage, by the monotonic clock. Infinity after the warning. */
   warnAt: number;
 }
 

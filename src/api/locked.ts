@@ -22,11 +22,13 @@ export type Outcome<T, Reason extends string = 'held'> =
  * if (!outcome.ran) console.log('another server has it');
  * ```
  *
- * @param options `minHold` holds even if the body fails, unlike with `once`: otherwise every server in turn would start
- * a body that fails at once.
+ * @param options `minHold` applies even if the body fails, unlike with `once`: otherwise one server after another would
+ * start a body that fails at once.
  * @throws what `body` threw, even if the lease was lost, too.
  * @throws {@link LeaseLostError} the body has ended, but the lease was lost before.
- * @throws {@link StoreError}, the reason of `signal`, TypeError, RangeError: as `acquire` does.
+ * @throws {@link StoreError} the store could not be reached, or did not answer in time. The body has not run.
+ * @throws the reason of `signal`, if it aborts before the lock is granted.
+ * @throws TypeError or RangeError for invalid arguments, before any request.
  */
 export async function locked<T>(
   store: LockStore,
@@ -58,7 +60,7 @@ export async function runUnder<T>(
   { after = () => 0, stands = () => false }: Ending<T> = {},
 ): Promise<T> {
   // A body may start a consumer, and then wait for `new Promise(() => {})`. Nothing refers to that promise, so the
-  // garbage collector removes the body and this call, while the consumer goes on.
+  // garbage collector removes the body and this call. The consumer goes on, and still needs the lease.
   lease.keep();
   let value: T;
   try {

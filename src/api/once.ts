@@ -29,16 +29,17 @@ import { checkRecording, PeriodRun, type Run } from './record-in.js';
 const rounding = 3_000;
 
 /**
- * For how many milliseconds a store may renew the lock but fail to take the mark of a period, as Redis does when it is
- * full. Long enough for the failover of one shard, and shorter than the 30 seconds that Kubernetes allows for a shutdown.
+ * For how many milliseconds `once` retries the mark of a period, if the store renews the lock but fails to write the
+ * mark, as Redis does when it is full. Long enough for the failover of one shard, and shorter than the 30 seconds that
+ * Kubernetes allows for a shutdown.
  */
 const longestMarkFailure = 20_000;
 
 interface Ended<T> {
   readonly outcome: Outcome<T, 'held' | 'done'>;
   /**
-   * Whether it is valid even if the lease was lost: no body has run, or it has recorded the period together with its
-   * results.
+   * Whether the outcome is valid even if the lease was lost. That is so if no body has run, or if the body has recorded
+   * the period together with its results.
    */
   readonly stands: boolean;
 }
@@ -60,11 +61,11 @@ interface Ended<T> {
  *
  * @param period names the period, and must be the same on every server. Take it from the scheduler, or from the clock,
  * rounded to the nearest period, since clocks differ a little.
- * @param options `minHold` only holds if the body succeeds, unlike with `locked`: after a failure, another server must
- * be able to run the period at once.
+ * @param options `minHold` only applies if the body succeeds, unlike with `locked`: after a failure, another server
+ * must be able to run the period at once.
  * @throws what `body` threw, even if the lease was lost, too.
- * @throws {@link LeaseLostError} a lease was lost before the body had ended, or even before it began. Another server may
- * run the period again.
+ * @throws {@link LeaseLostError} a lease was lost before the body had ended, or even before it began. Another server
+ * may run the period again.
  * @throws {@link StoreError} the store could not be reached, or the body has ended, but the period could not be marked
  * as done.
  * @throws TypeError for invalid arguments, before any request; also if the body has the parameter `run`, but the store
@@ -92,12 +93,14 @@ export async function once<T>(
   return runOnce(lease, doneMark(lock, period, retain, terms.timeout), body, terms);
 }
 
-/** `maxHold` only counts from the start of the body, and `minHold` only if the body succeeds. */
+/** Removes two options that `runOnce` applies later: `maxHold` when the body starts, and `minHold` if it succeeds. */
 function withoutHolds(terms: ResolvedOptions): ResolvedOptions {
   return { ...terms, minHold: 0, maxHold: Infinity };
 }
 
-/** The requests for the mark which says, for `retain` milliseconds, that a period is done. */
+/**
+ * The requests for a period's mark: a lock that `doneToken` holds for `retain` milliseconds once the period is done.
+ */
 export function doneMark(
   { store, name }: Lock,
   period: string,
@@ -123,7 +126,7 @@ export async function runOnce<T>(
     if ('ran' in periodLease) return { outcome: periodLease, stands: true };
     for (const each of [lease, periodLease]) each.limitHold(terms.maxHold);
     lease.tieTo(periodLease);
-    // Reading it prevents a warning about an unnoticed loss: the signal of `lease` reports the loss of both.
+    // Reading the signal prevents a warning about an unnoticed loss: the signal of `lease` reports the loss of both.
     void periodLease.signal;
     return runPeriod(lease, periodLease, done, body);
   };
@@ -147,7 +150,7 @@ async function runPeriod<T>(
   };
   try {
     const value = await runUnder(periodLease, async () => {
-      // It may have been lost while this process waited for the period.
+      // The lease may have been lost while this process waited for the period.
       lease.assertHeld();
       const result = await body(lease, run);
       // A body that has lost its lease may have returned early.
@@ -175,9 +178,12 @@ function sayWorkWasDone(error: unknown): unknown {
   return error;
 }
 
-/** Marks the period as done. If the store fails, tries again while the lock is held, but see `longestMarkFailure`. */
+/**
+ * Marks the period as done. If the store fails, tries again while the lease is held. If renewals succeed and only the
+ * mark fails, gives up after `longestMarkFailure`.
+ */
 async function record(lease: Lease, periodLease: Lease, done: LockRequest): Promise<void> {
-  /** Counts from the first renewal that succeeds, so an outage does not use up this time. */
+  /** When to give up. It is set at the first renewal that succeeds, so an outage does not use up the time. */
   let lastTry: number | undefined;
   for (let isReleased = false; ; ) {
     try {
@@ -191,7 +197,7 @@ async function record(lease: Lease, periodLease: Lease, done: LockRequest): Prom
           { lock: lease.name, reason: 'not-ours' },
         );
       }
-      // If the store failed at the release of this lease, it still holds the period.
+      // The mark was refused. If the release of `periodLease` has failed, that lease still holds the period.
       await new LockRequest(done, periodLease.token, done).release();
       isReleased = true;
     } catch (error) {
@@ -237,17 +243,21 @@ function outlasts(life: number | undefined, wait: number): boolean {
 }
 
 /**
- * Whether the period is marked as done. The contract of stores has no read, so this extends the lock by the token of
- * done periods, to the time that it has left anyway, if the store knows that.
+ * Whether the period is marked as done. Stores have no method that reads, so this extends the period's lock with
+ * `doneToken`, which succeeds only if the mark exists.
+ *
+ * @param life the time that the lock has left, if the store has told it. The mark then keeps its expiry.
  */
 function isRecorded(done: LockRequest, life = done.ttl): Promise<boolean> {
   return done.extend(Math.ceil(life));
 }
 
 /**
- * The same if the `life` that was left may have been that of a runner's lease, and the runner has marked the period as
- * done since. That mark must not be cut short. So it first gets its whole ttl, and `life` again only if `lease` was
- * held all the time: then no other runner can have existed.
+ * Whether the period is marked as done, when its lock had so little `life` left that it may have been a runner's lease.
+ *
+ * Say the store reports 5 seconds for runner A's lease, and A then marks the period for a day. An extension to 5
+ * seconds would cut that mark short. So the mark first gets its whole ttl. It is set back to `life` only if `lease` was
+ * held all the time, since no other runner can then have existed.
  */
 async function isRecordedFor(life: number, done: LockRequest, lease: Lease): Promise<boolean> {
   const heard = clock.monotonic();

@@ -10,7 +10,7 @@ import { LockRequest } from '../lease/request.js';
 import type { LeaseTicket } from '../lease/ticket.js';
 import type { LockStore, Query } from '../store.js';
 
-/** How much longer the mark of a done period lasts until its transaction is committed, in milliseconds. */
+/** Milliseconds that are added to a mark's ttl, so that the mark does not expire before its transaction commits. */
 const longestTransaction = 24 * 3_600_000;
 
 /** The second argument of the body of `once`. */
@@ -45,7 +45,7 @@ export function checkRecording(name: string, store: LockStore, body: { length: n
   if (body.length > 1) recordOf(name, store);
 }
 
-/** @throws TypeError if the store has none. */
+/** @throws TypeError if the store has no `record`. */
 function recordOf(name: string, store: LockStore): NonNullable<LockStore['record']> {
   if (store.record) return store.record.bind(store);
   throw new TypeError(
@@ -53,13 +53,16 @@ function recordOf(name: string, store: LockStore): NonNullable<LockStore['record
   );
 }
 
-/** One run, under the lease on the lock and the lease on the period. The mark of the period replaces the latter. */
+/**
+ * One run of a body, which holds a lease on the lock and one on the period. `recordIn` replaces the period's lease with
+ * the mark that says "done".
+ */
 export class PeriodRun implements Run {
-  /** For messages: see `HeldLease`. */
+  /** Messages show an object by the name of its class, and users know only the interface. */
   static readonly name = 'Run';
   readonly #lease: Lease;
   readonly #period: Lease;
-  /** For the mark of the period. */
+  /** Sends the requests for the mark of the period. */
   readonly #done: LockRequest;
   /** The lease on the period, which is no longer renewed once the body has called `recordIn`. */
   #ticket: LeaseTicket | undefined;

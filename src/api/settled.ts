@@ -1,4 +1,4 @@
-/** `settled`: when a process can exit without leaving a lock taken. */
+/** `settled`: waits until the process can exit without leaving a lock taken. */
 
 import { Alarm } from '../base/alarm.js';
 import { checkOptions } from '../base/arguments.js';

@@ -1,11 +1,11 @@
-/** A timer that can be set again, for a moment in the time of leases or for a number of milliseconds. */
+/** A timer that can be set again, either for a `Moment` of `now()` or for a number of milliseconds. */
 import { AsyncResource } from 'node:async_hooks';
 import { clock, epoch, type Moment, now, type TimerKind } from './clock.js';
 import { callBack } from './next-tick.js';
 
 /**
- * Timers stand still while the machine is suspended, and leases expire. So their time is checked this often, in
- * milliseconds.
+ * How often an alarm checks the time, in milliseconds. While the machine is suspended, timers stand still, but leases
+ * expire.
  */
 const longestDelay = 1_000;
 
@@ -20,7 +20,7 @@ export class Alarm extends AsyncResource {
   readonly #ring: () => void;
   readonly #kind: TimerKind;
   #timer: unknown;
-  /** Its key in `dueTogether`, while it is there. */
+  /** The alarm's key in `dueTogether`, while it is there. */
   #due: Moment | undefined;
   #epoch = epoch;
 
@@ -30,7 +30,7 @@ export class Alarm extends AsyncResource {
     this.#kind = kind;
   }
 
-  /** Rings at a moment in the time of leases. If the machine was suspended then, within a second after it wakes. */
+  /** Rings when `now()` reaches `due`. If the machine is suspended then, it rings within a second after waking. */
   set(due: Moment): void {
     this.#setFor(due, true);
   }

@@ -59,7 +59,8 @@ export function useClock(replacement: Clock = systemClock): void {
 /** Whether a test runner has faked the global timers, while Dlock still uses the real ones. */
 export function ignoresFakeTimers(): boolean {
   const current = globalThis.setTimeout;
-  // Tracers and jsdom replace this function, too. Jest, Vitest and Sinon give theirs a clock, and node:test has this name.
+  // Tracers and jsdom replace this function, too. Jest, Vitest and Sinon give theirs a clock, and node:test has this
+  // name.
   const isFake = 'clock' in current || current.name.endsWith('#createTimer');
   return isFake && clock === systemClock && current !== setTimeout;
 }
@@ -106,7 +107,7 @@ export async function pause(ms: number, kind?: TimerKind): Promise<void> {
   }
 }
 
-/** The same for background work: it does not keep the process alive. */
+/** Waits for `ms` milliseconds without keeping the process alive, for background work. */
 export function idlePause(ms: number): Promise<void> {
   return pause(ms, 'idle');
 }

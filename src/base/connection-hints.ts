@@ -1,12 +1,18 @@
 /**
- * Tells a store when this process needs a connection. While it holds or waits for a lock, a store with a pool of its own
- * keeps a connection open, and a reopened connection to Memcached keeps the process alive.
+ * Tells a store when this process needs a connection. While it holds or waits for a lock, a store with a pool of its
+ * own keeps a connection open, and a reopened connection to Memcached keeps the process alive.
  */
 
 export interface ConnectionHints {
-  /** @param cause `lost` if no release follows. */
+  /**
+   * Called with 1 when this process begins to hold or wait for a lock, and with -1 when it no longer does.
+   *
+   * @param cause `lost` if no release follows.
+   */
   countLocks(change: 1 | -1, cause?: 'lost'): void;
-  /** A job will ask for this lock in a few seconds. An idle store logs in now, since a late grant would delay the job. */
+  /**
+   * A job will ask for this lock in a few seconds. An idle store logs in now, since a late grant would delay the job.
+   */
   expectLock?(name: string): void;
   /** Whether the store has been idle for so long that its next request needs a login. */
   isResting?(): boolean;
@@ -20,7 +26,7 @@ export function hintsOf(store: {
   return dlockCounter?.countLocks ? dlockCounter : undefined;
 }
 
-/** Passes each call on to all of these. */
+/** Combines several hints into one object, which passes each call on to all of them. */
 export function combined(all: readonly (ConnectionHints | undefined)[]): ConnectionHints {
   return {
     countLocks(change, cause) {

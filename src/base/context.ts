@@ -5,7 +5,8 @@ import { AsyncResource } from 'node:async_hooks';
 const shared = new AsyncResource('dlock');
 
 /**
- * For a timer or a loop that serves several callers: it must neither see the first caller's values nor keep them alive.
+ * Runs `work` outside the caller's async context. A timer or a loop that serves several callers must neither see the
+ * first caller's values nor keep them alive.
  */
 export function outsideCallers<T>(work: () => T): T {
   return shared.runInAsyncScope(work);

@@ -7,8 +7,8 @@ export const asyncDispose: typeof Symbol.asyncDispose =
   Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose');
 
 /**
- * Returns the method that ends a store's watch. A custom store uses the global symbol, which may be missing, or may have
- * been defined after Dlock was loaded. Undefined if the store has returned something other than a watch.
+ * Returns the method that ends a store's watch. A custom store uses the global symbol, which may be missing, or may
+ * have been defined after Dlock was loaded. Undefined if the store has returned something other than a watch.
  */
 export function disposerOf(watch: AsyncDisposable): (() => PromiseLike<void>) | undefined {
   return (watch?.[asyncDispose] ?? watch?.[Symbol.asyncDispose])?.bind?.(watch);

@@ -17,7 +17,10 @@ export class DlockError extends Error {
     brand(this, 'DlockError');
   }
 
-  /** Stable: `ERR_DLOCK_STORE`, `ERR_DLOCK_LEASE_LOST`, `ERR_DLOCK_TIMEOUT`, `ERR_DLOCK_RUN_MISSED`, `ERR_DLOCK_RUN_GIVEN_UP`. */
+  /**
+   * Stable: `ERR_DLOCK_STORE`, `ERR_DLOCK_LEASE_LOST`, `ERR_DLOCK_TIMEOUT`, `ERR_DLOCK_RUN_MISSED`,
+   * `ERR_DLOCK_RUN_GIVEN_UP`.
+   */
   readonly code: string;
   /** The whole name of the lock, for programs; messages shorten it. */
   readonly lock: string;

@@ -63,7 +63,7 @@ export interface LockEvent {
   name: string;
   /** With `once`: the period, if the event is about its record rather than about the lock. */
   period: string | undefined;
-  /** How many may hold the lock at once. */
+  /** How many leases may hold the lock at once. */
   limit: number;
 }
 

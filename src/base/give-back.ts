@@ -3,14 +3,14 @@ import { clock, idlePause } from './clock.js';
 import { growingPauses } from './pauses.js';
 import type { PendingRequests } from './pending.js';
 
-/** A lock that may be taken, or may still be, though no caller has the lease. */
+/** A request that may have taken its lock, or may take it later, although no caller has the lease. */
 export interface AbandonedRequest {
   readonly acquires: PendingRequests;
   /** After how many milliseconds the lock has expired by itself. */
   readonly ttl: number;
   /** The longest pause between two releases. */
   readonly longestPause: number;
-  /** Rejects if there is no answer in time. `pause` is how many milliseconds pass before the next attempt. */
+  /** Rejects if there is no answer in time. `pause` is how many milliseconds pass before the next release. */
   readonly release: (pause: number) => Promise<unknown>;
 }
 

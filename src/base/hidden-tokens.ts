@@ -5,7 +5,7 @@
  */
 import { DlockError } from './errors.js';
 
-/** Of the 32 hexadecimal digits of a token, as many as events show. */
+/** How many of a token's 32 hexadecimal digits stay visible. Events show the same number. */
 const shownDigits = 8;
 
 /**
@@ -35,7 +35,7 @@ export function withoutTokens(error: unknown, own?: string): unknown {
     }
     return false;
   };
-  /** Causes may refer to each other. */
+  /** The copies made so far, by their originals, since causes may refer to each other. */
   const copies = new Map<unknown, object>();
   const clean = (part: unknown): unknown => {
     if (typeof part === 'string') return textWithoutTokens(part, own);
@@ -56,15 +56,18 @@ export function withoutTokens(error: unknown, own?: string): unknown {
   }
 }
 
-/** Not by `instanceof` alone, since each context of node:vm has an Error class of its own. */
+/** `instanceof` alone would miss some errors, since each context of node:vm has an Error class of its own. */
 function isError(value: unknown): value is Error {
   return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]';
 }
 
-/** Dlock's own errors have no tokens, and the name of their lock may look like one. */
+/**
+ * The fields to search for tokens. Dlock's own errors are skipped: they contain no tokens, and the name of their lock
+ * may look like a token.
+ */
 function fieldsOf(value: unknown): [PropertyKey, PropertyDescriptor][] {
   if (typeof value !== 'object' || value === null || value instanceof DlockError) return [];
-  // The prototype of a plain object has none, in every context.
+  // The prototype of a plain object has no prototype itself, in every context of node:vm.
   const isPlain = !Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value);
   if (!isPlain && !Array.isArray(value) && !isError(value)) return [];
   // These may be getters of the class, as in a DOMException.

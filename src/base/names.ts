@@ -13,7 +13,7 @@ const ofPeriod = '\0\0';
  */
 export const doneToken = 'done';
 
-/** In characters. A name of 50 MB is surely a mistake, and would keep a server busy for seconds. */
+/** The longest name, in characters. A name of 50 MB is surely a mistake, and would keep a server busy for seconds. */
 const longest = 1_000_000;
 
 /** @throws RangeError for a name, or a part of one, that is too long for any store. */
@@ -25,8 +25,8 @@ export function checkLength(subject: string, text: string): void {
 }
 
 /**
- * @throws TypeError for what cannot be the name of a caller's lock.
- * @throws RangeError for one that is too long.
+ * @throws TypeError unless the name is a non-empty, well-formed string that does not begin with NUL.
+ * @throws RangeError if the name is too long.
  */
 export function checkName(name: unknown): asserts name is string {
   const isText = typeof name === 'string' && name !== '' && name.isWellFormed();
@@ -50,14 +50,14 @@ export function periodLock(name: string, period: string): string {
 }
 
 /**
- * The name of a lock that stands for a fact about the scheduled job `name`. It begins like the name of a period, so that
- * lists of locks leave it out, but it has null in place of the period, so that lists of periods leave it out, too.
+ * The name of a lock that stands for a fact about the scheduled job `name`. It begins like the name of a period, so
+ * that lists of locks leave it out, but it has null in place of the period, so that lists of periods leave it out, too.
  */
 export function recordLock(name: string, ...fact: readonly (string | number)[]): string {
   return ofPeriod + JSON.stringify([name, null, ...fact]);
 }
 
-/** Also true for a {@link recordLock}. */
+/** Whether `name` belongs to a period or to a record of a scheduled job, rather than to a caller's lock. */
 export function isPeriodLock(name: string): boolean {
   return name.startsWith(ofPeriod);
 }
@@ -78,7 +78,7 @@ export function partsOf(name: string): { lock: string; period?: string } {
   }
 }
 
-/** A lock for messages: quoted, with control characters escaped, and cut if it is long. */
+/** Names a lock in a message: quoted, with control characters escaped, and cut if it is long. */
 export function lockNamed(name: unknown, period?: string): string {
   const isPeriod = typeof name === 'string' && isPeriodLock(name);
   const parts = isPeriod ? partsOf(name) : { lock: name, period };

@@ -1,4 +1,4 @@
-/** `process.nextTick`, taken when the library is loaded: see `clock.ts`. */
+/** `process.nextTick`, taken when the library is loaded, so that a test's fake timers do not replace it. */
 
 // From the global object: an import of `node:process` reads all of its properties, and reading `stderr` makes a pipe
 // non-blocking for every process that shares it.

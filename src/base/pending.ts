@@ -8,7 +8,7 @@ import { clock, idlePause } from './clock.js';
 export class PendingRequests {
   readonly #timeout: number;
   #inFlight = 0;
-  /** Callbacks for when none is in flight. */
+  /** Callbacks for when no request is in flight. */
   #onSettled: (() => void)[] | undefined;
   #hasFailed = false;
   #end = -Infinity;
@@ -37,7 +37,7 @@ export class PendingRequests {
     return this.#inFlight === 0 && !this.#hasFailed;
   }
 
-  /** From when on none can take effect, by the monotonic clock. Infinity while one is in flight. */
+  /** The time after which no request can take effect, by the monotonic clock. Infinity while a request is in flight. */
   get end(): number {
     return this.#inFlight > 0 ? Infinity : this.#end;
   }
@@ -46,7 +46,7 @@ export class PendingRequests {
     return this.isAnswered || clock.monotonic() >= this.end;
   }
 
-  /** Resolves once none is in flight. */
+  /** Resolves once no request is in flight. */
   async settled(): Promise<void> {
     if (this.#inFlight === 0) return;
     this.#onSettled ??= [];
@@ -54,7 +54,7 @@ export class PendingRequests {
     await new Promise<void>((resolve) => waiting.push(resolve));
   }
 
-  /** Resolves once none can take effect any more. */
+  /** Resolves once no request can take effect any more. */
   async over(): Promise<void> {
     while (!this.isOver) {
       await this.settled();
@@ -72,7 +72,7 @@ export class PendingRequests {
 
 /** Extensions that may still take effect: until its `end`, each may set the remaining time to live to its own ttl. */
 export class PendingExtensions {
-  /** Undefined for most leases. */
+  /** The pending extensions. Undefined until the first is added, since most leases never have any. */
   #all: { readonly ttl: number; readonly request: { readonly end: number } }[] | undefined;
 
   get areOver(): boolean {
@@ -80,7 +80,8 @@ export class PendingExtensions {
   }
 
   add(ttl: number, request: { readonly end: number }): void {
-    // It replaces those with the same ttl that end no later. The end of a request in flight is not known yet.
+    // The new extension replaces others with the same ttl that end no later. The end of a request in flight is not
+    // known yet.
     const others = this.#all?.filter(
       (each) => each.ttl !== ttl || request.end === Infinity || each.request.end > request.end,
     );
@@ -88,7 +89,8 @@ export class PendingExtensions {
   }
 
   /**
-   * The time to live that is certain if the lease is now extended to `ttl`: a shorter extension may arrive after it.
+   * The life that is certain if the lease is extended to `ttl`. Say an extension to 5 seconds has timed out, and one to
+   * 60 seconds succeeds. The first may still arrive afterwards, so only 5 seconds are certain.
    */
   certainLife(ttl: number): number {
     this.#all = this.#all?.filter(({ request }) => clock.monotonic() < request.end);

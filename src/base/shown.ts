@@ -14,7 +14,7 @@ export function shown(value: unknown): string {
   return typeof value === 'object' && value !== null ? described(value) : String(value);
 }
 
-/** An object by its class, or else by its first keys. Never by its values, which may be passwords. */
+/** Describes an object by its class, or else by its first keys. Never by its values, which may be passwords. */
 function described(object: object): string {
   try {
     if (Array.isArray(object)) return object.length > 0 ? 'an array' : 'an empty array';

@@ -6,8 +6,8 @@ export class TimeLimit {
   #timer: unknown;
 
   /**
-   * After the event loop was blocked, timers fire before sockets are read. So `late` is called one turn of the loop
-   * later, which leaves time to read an answer that has arrived meanwhile.
+   * After the event loop was blocked, timers fire before sockets are read. So `late` is called one iteration of the
+   * loop later, which leaves time to read an answer that has arrived meanwhile.
    *
    * @param kind whether the timer keeps the process alive.
    */

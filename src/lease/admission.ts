@@ -8,27 +8,30 @@ import type { LockStore } from '../store.js';
 
 /** The caller of a request. */
 export interface Caller {
-  /** When it made the call, by the monotonic clock. */
+  /** When the caller began to wait for the answer, by the monotonic clock. */
   readonly start: number;
-  /** For how many milliseconds it waits. */
+  /** For how many milliseconds the caller waits for the answer. */
   readonly timeout: number;
-  /** False once it has an answer, has timed out, or has given up. */
+  /** False once the caller has an answer, has timed out, or has given up. */
   isWaiting(): boolean;
 }
 
 /** A request has left the line without reaching the store. */
 export class NotSent extends Error {}
 
-/** The outcome of a request whose caller no longer waits. It is no failure of the store. */
+/** The outcome of a request whose caller no longer waits. It is not a failure of the store. */
 export const withdrawn = new NotSent('the caller has given up');
 
 /**
- * After this share of its `timeout`, a request gives way to those behind it. Otherwise an overloaded store would get
- * only requests that are about to time out, and none would succeed.
+ * After this share of its `timeout`, a request that is still in line fails if others wait behind it. Otherwise an
+ * overloaded store would get only requests that are about to time out, and none would succeed.
  */
 const shareOfTimeout = 0.75;
 
-/** A store ends a request about a second after its `timeout`. One that takes much longer may never end. */
+/**
+ * After how many milliseconds a request no longer counts as in flight. A store ends a request about a second after its
+ * `timeout`, so a request that takes much longer may never end.
+ */
 const abandonedAfter = (timeout: number) => timeout + 1_500;
 
 /**
@@ -47,7 +50,7 @@ interface Entry {
   next?: Entry;
 }
 
-/** First in, first out. `shift` of an array is slow if that is very long. */
+/** A first-in, first-out queue. It is a linked list, since `shift` is slow on a very long array. */
 class Line {
   first: Entry | undefined;
   #last: Entry | undefined;
@@ -134,7 +137,7 @@ class Admission {
     this.#recheck = clock.setTimer(recheck, recheckAfter, 'idle');
   }
 
-  /** The line whose turn it is. Undefined if all are empty. */
+  /** The line from which the next request is sent. Undefined if all lines are empty. */
   get #nextKind(): Kind | undefined {
     const { repetition, attempt, giveBack } = this.#lines;
     if (repetition.first) return 'repetition';

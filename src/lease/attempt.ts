@@ -15,11 +15,11 @@ export type Refusal = Extract<Attempt, { granted: false }> & {
   readonly place?: LockRequest;
 };
 
-/** For a caller that waits, and makes several attempts. */
+/** Options of an attempt. All but `signal` are for a caller that waits, and so makes several attempts. */
 export interface AttemptOptions {
   /** When the caller began to wait. */
   readonly wanted?: Moment;
-  /** Asks again with the token of this request. */
+  /** The earlier request that has a place in the store's queue. The attempt reuses its token. */
   readonly place?: LockRequest | undefined;
   /** Within how many milliseconds the caller asks again, if refused. */
   readonly patience?: number | undefined;
@@ -29,8 +29,8 @@ export interface AttemptOptions {
 }
 
 /**
- * Asks with a new token, or with that of a place in the store's queue. After a failed request, its token is never used
- * again: its lock and its place in the queue are given back.
+ * Asks the store for the lock, with a new token or with the token of `place`. After a failed request, its token is
+ * never used again: its lock and its place in the queue are given back.
  */
 export async function attempt(
   lock: Lock,
@@ -60,7 +60,12 @@ export async function attempt(
   }
 }
 
-/** @param wanted when the caller began to wait, if that was before the request. */
+/**
+ * Turns a granted request into a lease, and publishes the event.
+ *
+ * @param start when the request was sent. The ttl counts from then.
+ * @param wanted when the caller began to wait, if that was before the request.
+ */
 export function granted(
   request: LockRequest,
   start: Moment,
@@ -76,14 +81,14 @@ export function granted(
   return new HeldLease(request, options);
 }
 
-/** If the grant arrived after its own deadline, gives the lock back and throws. */
+/** Returns the lease. If the grant arrived after the lease's deadline, gives the lock back and throws instead. */
 export function inTime(lease: HeldLease, { ttl }: ResolvedOptions): HeldLease {
   if (lease.held) return lease;
   lease.discard();
   throw storeError(lease, 'acquire', tooLate(ttl));
 }
 
-/** The message quotes the ttl, for callers who gave it in seconds by mistake. */
+/** The error for a grant that came too late. It quotes the ttl, for callers who gave seconds by mistake. */
 export function tooLate(ttl: number): Error {
   return new Error(`the answer came only after its ttl of ${ttl} milliseconds`);
 }

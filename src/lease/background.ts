@@ -1,4 +1,4 @@
-/** Background work on a store that no caller waits for, but that may still take a lock. See `settled`. */
+/** Tracks the background work that may still take or release a lock, so that `settled` can wait for it. */
 import type { LockStore } from '../store.js';
 
 const works = new WeakMap<LockStore, Set<Promise<void>>>();

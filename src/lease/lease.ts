@@ -28,7 +28,7 @@ export interface Lease extends AsyncDisposable {
    */
   readonly token: string;
   /**
-   * A number that strictly grows from one holder of the lock to the next. Undefined where the store cannot promise
+   * A number that strictly grows from one holder of the lock to the next. Undefined where the store cannot guarantee
    * that. A holder that was paused can resume after its lease has expired, and write. Only the resource that it writes
    * to can prevent that, by rejecting any fence smaller than the largest it has seen (Kleppmann, "How to do distributed
    * locking").
@@ -36,8 +36,8 @@ export interface Lease extends AsyncDisposable {
   readonly fence: number | undefined;
   /**
    * Aborts when the lease is lost, no later than it expires. Its reason is a `LeaseLostError`. A release removes its
-   * listeners, and aborts it only if the store says that the lease had been lost before. Under `lead` and `schedule`, it
-   * also aborts when these are stopped.
+   * listeners, and aborts it only if the store says that the lease had been lost before. Under `lead` and `schedule`,
+   * it also aborts when these are stopped.
    */
   readonly signal: AbortSignal;
   /** True only while the lease is certainly valid. Judged by the clock, without a request to the store. */
@@ -82,7 +82,7 @@ export class HeldLease implements Lease {
   readonly #state: LeaseState;
   /** When `minHold` ends, by the monotonic clock, which ignores changes of the system time. */
   readonly #minHoldEnd: number;
-  /** The caller's signal, under `lead`: `signal` aborts with it, too. */
+  /** The signal by which `lead` or `schedule` asks the body to stop. The lease's `signal` aborts with it. */
   readonly #recall: AbortSignal | undefined;
   #release: Promise<boolean> | undefined;
   #signal: AbortSignal | undefined;
@@ -90,7 +90,7 @@ export class HeldLease implements Lease {
   constructor(request: LockRequest, options: ResolvedOptions) {
     const { renew, minHold, maxHold, recall } = options;
     this.#request = request;
-    // It counts from the answer, when the lock was certainly taken. The ttl counts from the request.
+    // `minHold` counts from the answer, when the lock was certainly taken. The ttl counts from the request.
     this.#minHoldEnd = minHold > 0 ? clock.monotonic() + minHold : -Infinity;
     this.#recall = recall;
     this.#state = new LeaseState(request, renew, this);
@@ -138,7 +138,9 @@ export class HeldLease implements Lease {
     return loss && !this.#signal.aborted ? AbortSignal.abort(loss) : this.#signal;
   }
 
-  /** redlock passes a signal where Dlock passes a lease, and its users write `if (signal.aborted) throw signal.error`. */
+  /**
+   * redlock passes a signal where Dlock passes a lease, and its users write `if (signal.aborted) throw signal.error`.
+   */
   get aborted(): boolean {
     return this.signal.aborted;
   }
@@ -211,7 +213,7 @@ export class HeldLease implements Lease {
     };
   }
 
-  /** What `console.log` shows: all but the token, which is a secret. */
+  /** What `console.log` shows. It leaves out the token, which is a secret. */
   [Symbol.for('nodejs.util.inspect.custom')](_depth: number, options: InspectOptions): string {
     const { name, fence } = this;
     const { phase: state, remaining } = this.#state;
@@ -219,8 +221,8 @@ export class HeldLease implements Lease {
   }
 
   /**
-   * Never throws. Unless the caller has called `release` itself, a process warning reports a failed release, and also a
-   * lost lease if the caller has never read `signal`.
+   * Releases the lock at the end of an `await using` block, and never throws. Unless the caller has called `release`
+   * itself, a process warning reports a failed release, and also a lost lease if the caller has never read `signal`.
    */
   async [asyncDispose](): Promise<void> {
     const isReleased = this.#release !== undefined;
@@ -238,7 +240,8 @@ export class HeldLease implements Lease {
     const wasHeld = this.#state.stop('released');
     /** For how many milliseconds the lock is to stay taken. */
     const keepFor = Math.max(after, Math.ceil(this.#minHoldEnd - clock.monotonic()));
-    // Otherwise the lock expires before, even if an earlier request of ours is carried out late.
+    // If `keepFor` is longer than any life that our requests can have given the lock, it expires by itself before a
+    // release in the background would be due.
     const needsRelease = keepFor <= request.longestLife;
     if (!wasHeld) {
       // The store may still count the lock as ours. Release it there, and wait for the answer, since the caller may
@@ -277,7 +280,7 @@ export class HeldLease implements Lease {
     }));
   }
 
-  /** Removes the listeners of `signal`: the lease can no longer be lost. Under `lead`, `signal` may still abort. */
+  /** Removes the listeners of `signal` once the lease has ended, unless a recall can still abort that signal. */
   #dropListeners(): void {
     if (this.#signal && !this.#recall) dropListeners(this.#signal);
   }
@@ -286,7 +289,8 @@ export class HeldLease implements Lease {
    * Lets the lock expire in `ms` milliseconds. First waits for a renewal in flight, which could otherwise arrive later,
    * and give the lock a whole ttl.
    *
-   * If the store fails, and the lease expires before that time, it tries again, but for no longer than the `timeout`.
+   * If the store fails, and the lease would expire in less than `ms`, this tries again, but for no longer than the
+   * `timeout`.
    */
   async #expireIn(ms: number): Promise<boolean> {
     const asked = clock.monotonic();

@@ -21,11 +21,11 @@ export interface Leases extends AsyncDisposable, Iterable<Lease> {
    * are released, since the caller may need them to stop its work in good order.
    */
   readonly signal: AbortSignal;
-  /** Throws a `LeaseLostError` unless all leases are held: that of the first loss. */
+  /** Throws a `LeaseLostError` unless all leases are held. If several were lost, it reports the first loss. */
   assertHeld(): void;
   /**
-   * Extends all leases, in parallel: see {@link Lease.extend}. If one fails, it rejects with that error, and the others
-   * may or may not have been extended.
+   * Lets each lease expire a whole ttl from now, by calling {@link Lease.extend} in parallel. If one extension fails,
+   * this rejects with its error, and the other leases may or may not have been extended.
    */
   extend(ttl?: Duration): Promise<void>;
   /**
@@ -33,7 +33,7 @@ export interface Leases extends AsyncDisposable, Iterable<Lease> {
    *
    * @param options `after`: for how many milliseconds the locks are to stay taken.
    * @returns true if all of them were still held; false if at least one had been lost before.
-   * @throws {@link StoreError} if the outcome of at least one is unknown. All of them were requested nevertheless.
+   * @throws {@link StoreError} if the outcome of at least one release is unknown. All releases were sent nevertheless.
    */
   release(options?: { after?: Duration | undefined }): Promise<boolean>;
   /**
@@ -46,7 +46,7 @@ export interface Leases extends AsyncDisposable, Iterable<Lease> {
 
 /** A group of leases, all of which were granted. */
 export class HeldLeases implements Leases {
-  /** For messages: see `HeldLease`. */
+  /** Messages show an object by the name of its class, and users know only the interface. */
   static readonly name = 'Leases';
   declare readonly [asyncDispose]: () => Promise<void>;
   readonly #leases: readonly Lease[];
@@ -75,7 +75,9 @@ export class HeldLeases implements Leases {
     return [this.#signal, ...signals].find(({ aborted }) => aborted) ?? this.#signal;
   }
 
-  /** For programs that come from redlock: see `HeldLease`. */
+  /**
+   * redlock passes a signal where Dlock passes leases, and its users write `if (signal.aborted) throw signal.error`.
+   */
   get aborted(): boolean {
     return this.signal.aborted;
   }
@@ -111,21 +113,19 @@ export class HeldLeases implements Leases {
     return this.#leases[Symbol.iterator]();
   }
 
-  /** Never throws: see `HeldLease`. */
+  /** Releases all locks at the end of an `await using` block. Never throws: a failure becomes a process warning. */
   async #dispose(): Promise<void> {
     await Promise.all(this.#leases.map((lease) => lease[asyncDispose]()));
     this.#dropListeners();
   }
 
-  /**
-   * Removes the listeners of `signal`, unless a lease can still be lost: `release` with invalid options released none.
-   */
+  /** Removes the listeners of `signal`, unless a lease is still held, as after a `release` with invalid options. */
   #dropListeners(): void {
     if (this.#signal && !this.#leases.some(({ held }) => held)) dropListeners(this.#signal);
   }
 }
 
-/** What `console.log` shows: the leases, and so no token. */
+/** What `console.log` shows: the list of leases, each without its token. */
 function showLeases(this: HeldLeases, _depth: number, options: InspectOptions): string {
   return `Leases ${inspect([...this], options)}`;
 }

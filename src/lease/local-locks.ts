@@ -5,9 +5,9 @@ import type { LockStore } from '../store.js';
 
 /** A lease of this process, as far as the queue for its lock needs it. */
 export interface LocalLease {
-  /** Whether it excludes everybody else, since its `limit` is 1. */
+  /** Whether the lease excludes everybody else, since its `limit` is 1. */
   readonly isExclusive: boolean;
-  /** When it expires, unless it is renewed. */
+  /** When the lease expires, unless it is renewed. */
   readonly deadline: Moment;
 }
 
@@ -17,7 +17,7 @@ export interface LocalLease {
 export interface Successors {
   /**
    * Called right before the release of an exclusive lease: decides whether the lock goes to the next caller in this
-   * process, and returns the token with which that caller will ask. See `LockStore.release`.
+   * process, and returns the token with which that caller will ask. The store reserves the lock for that token.
    */
   chooseHeir(): string | undefined;
   /**
@@ -32,19 +32,19 @@ export interface Successors {
 }
 
 /**
- * By name, in an object: a long-lived Map that changes with each lease is slow, since it allocates a new table now and
- * then, and V8 keeps the old ones alive, with everything that they refer to.
+ * The locks of one store, by name. This is an object, not a Map: a long-lived Map that changes with each lease is slow,
+ * since it allocates a new table now and then, and V8 keeps the old ones alive, with everything that they refer to.
  */
 type Locks = Record<string, LocalLock>;
 
 const all = new WeakMap<LockStore, Locks>();
 
-/** Exists while there is a lease or a queue. */
+/** This process's leases on one lock, and its queue of callers. Exists only while there is a lease or a queue. */
 export class LocalLock {
   readonly #locks: Locks;
   readonly #name: string;
   readonly #hints: ConnectionHints | undefined;
-  /** At most one, unless the lock is shared. */
+  /** The leases that this process holds: at most one, unless the lock is shared. */
   readonly leases: LocalLease[] = [];
   queue: Successors | undefined;
 
@@ -66,7 +66,7 @@ export class LocalLock {
     hints?.countLocks(1);
   }
 
-  /** Does nothing if the lease had ended before. */
+  /** Removes the lease, and tells the waiting callers. Does nothing if the lease was removed before. */
   end(lease: LocalLease, release?: Promise<boolean>, after?: number): void {
     const index = this.leases.indexOf(lease);
     if (index < 0) return;

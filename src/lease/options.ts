@@ -22,7 +22,7 @@ import type { LockStore } from '../store.js';
 export interface LeaseOptions {
   /**
    * Time to live, in milliseconds: how long the lock stays taken if this process dies. A whole number, at least 1 and
-   * at most what the store can represent. Default: that of the store, or else 30 000.
+   * at most what the store can represent. Default: the store's ttl, or else 30 000.
    */
   ttl?: number | undefined;
   /** Renew the lease after each third of its ttl, until it is released. Default: true. */
@@ -31,8 +31,8 @@ export interface LeaseOptions {
    * How long the lock stays taken at least, in milliseconds, even if it is released earlier. For jobs that all servers
    * start by their own clocks: give more than these clocks differ. Without renewal, at most the ttl. Default: 0.
    *
-   * It also holds after a body that failed; otherwise every server in turn would start a job that fails at once. The
-   * exception is `once`: a period whose body failed is not done, and another server may run it at once.
+   * It also applies after a body that failed; otherwise one server after another would start a job that fails at once.
+   * The exception is `once`: a period whose body failed is not done, and another server may run it at once.
    */
   minHold?: number | undefined;
   /**
@@ -120,7 +120,11 @@ export function resolveOptions(
   return resolveOptionsOf(() => lockNamed(name), store, options, known, defaultWait);
 }
 
-/** The same for a store that has been checked. @param lock names the lock, or the job, in messages. */
+/**
+ * Checks the options, and applies the defaults. The caller must have checked the store.
+ *
+ * @param lock names the lock, or the job, in messages.
+ */
 export function resolveOptionsOf(
   lock: Callee,
   store: LockStore,
@@ -151,7 +155,7 @@ export function resolveOptionsOf(
   return { ttl: Math.min(ttl, maxHold), renew, minHold, maxHold, timeout, signal, limit, wait };
 }
 
-/** To be called before the other checks: if the store or the name is missing, all other arguments have shifted. */
+/** Checks the store and the name. Call it first: if either is missing, all other arguments have shifted. */
 export function checkLock(store: LockStore, name: string): void {
   checkStore(store);
   checkName(name);
@@ -172,7 +176,7 @@ function checkSharing(lock: Callee, { acquireShared, limits }: LockStore, limit:
   must(TypeError, isKept, 'limit', 'be 1 or Infinity, since the store cannot count', limit);
 }
 
-/** Reads a time that may be Infinity. */
+/** Checks the option `wait`, and returns it in milliseconds, or as Infinity. */
 export function readWait(callee: Callee, time: Duration): number {
   if (isForever(time)) return Infinity;
   const must = requirements(callee);

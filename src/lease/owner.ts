@@ -1,9 +1,9 @@
-/** Who holds a lease, for people: renewals take it to the store, and `dlock --status` shows it. */
+/** Describes the process that holds a lease. Renewals send this owner to the store, and `dlock --status` shows it. */
 import { hostname } from 'node:os';
 import { clock } from '../base/clock.js';
 import type { LeaseOwner, LockStore } from '../store.js';
 
-/** @param heldFor in milliseconds. */
+/** The owner of a lease that was granted `heldFor` milliseconds ago. Undefined if the store records no owners. */
 export function ownerOf({ ownerLabel }: LockStore, heldFor: number): LeaseOwner | undefined {
   if (!ownerLabel) return undefined;
   const label = ownerLabel === true ? thisProcess() : ownerLabel;

@@ -8,7 +8,7 @@ import type { LockStore } from '../store.js';
 
 /** How many releases of one store may be in flight. The others wait in line. */
 const mostInFlight = 20;
-/** For how long no release is sent after a failure. The time grows until one succeeds. */
+/** The pauses after a failure, during which no release is sent. They grow until a release succeeds. */
 const newBackoff = () => growingPauses(50, 1_000);
 
 class ReleaseLine {
@@ -25,7 +25,7 @@ class ReleaseLine {
       await release();
       this.#backoff = undefined;
     } catch (error) {
-      // Of several that fail together, the first counts.
+      // If several releases fail together, only the first one starts a pause.
       if (!this.#isBackingOff) {
         this.#backoff ??= newBackoff();
         this.#backoffEnd = clock.monotonic() + this.#backoff.next().value;
@@ -45,7 +45,10 @@ class ReleaseLine {
 
 const lines = new WeakMap<LockStore, ReleaseLine>();
 
-/** Rejects if the release fails, or if another one has just failed. The caller then tries again later. */
+/**
+ * Calls `release` when few enough releases are in flight. Rejects if it fails, or without calling it if another release
+ * has just failed. The caller then tries again later.
+ */
 export function throttleRelease(store: LockStore, release: () => Promise<unknown>): Promise<void> {
   const line = lines.get(store) ?? new ReleaseLine();
   lines.set(store, line);

@@ -34,7 +34,7 @@ export class LockRequest implements Lock {
   readonly token: string;
   readonly ttl: number;
   readonly timeout: number;
-  /** How many may hold the lock at once. */
+  /** How many leases may hold the lock at once. */
   readonly limit: number;
   /** Within how many milliseconds the caller asks again, if refused. Undefined if it does not wait. */
   readonly patience: number | undefined;
@@ -50,7 +50,7 @@ export class LockRequest implements Lock {
   fence: number | undefined = undefined;
   /** When the first acquire was sent; NaN before. */
   sentAt: Moment = NaN;
-  /** When the request was sent that was granted; NaN before. */
+  /** When the granted request was sent. NaN until the grant. */
   since = NaN;
 
   constructor({ store, name }: Lock, token: string, terms: Terms, patience?: number) {
@@ -72,16 +72,17 @@ export class LockRequest implements Lock {
   }
 
   /**
-   * Sends an acquire, and if that fails, sends it again with the same token: if the first was carried out and only its
-   * reply was lost, the store grants the lock again. One time limit applies to both together. Rejects with the reason
-   * of `signal` if that aborts first.
+   * Writes a record, such as the mark of a done period. A record is a lock that never becomes a lease, so this sends an
+   * acquire, but does not wait for admission. If the request fails, it is sent once more, within the same time limit.
    */
   writeRecord(): Promise<Attempt> {
     return this.#ask('acquire', () => this.#sendAcquire(), this.timeout, undefined, 2);
   }
 
   /**
-   * The same for a new attempt, which gives way to the requests of held leases.
+   * Asks for the lock, as soon as that leaves room for the requests of held leases. If the request fails, it is sent
+   * once more with the same token: if only the reply was lost, the store grants the lock again. One time limit applies
+   * to both requests together. Rejects with the reason of `signal` if that aborts first.
    *
    * @param isWanted is given by a caller that waits for the lock. If it returns false before the request is sent, this
    * rejects with `withdrawn`.
@@ -121,13 +122,14 @@ export class LockRequest implements Lock {
     try {
       return await this.#ask('extend', () => answer, timeout, signal);
     } catch (error) {
-      // The client may still send it after our time limit. So it stays pending until the client's own promise settles.
+      // The client may still send the extension after our time limit. So it stays pending until the client's own
+      // promise settles.
       this.extensions.add(ttl, new PendingRequests(this.timeout).add(answer));
       throw error;
     }
   }
 
-  /** @param heir see `LockStore.release`. */
+  /** @param heir the token of this process's next caller, for which a store with a queue reserves the lock. */
   release(heir?: string): Promise<boolean> {
     return this.#ask('release', () => this.#release(heir));
   }
@@ -144,11 +146,13 @@ export class LockRequest implements Lock {
   async #giveBack(after: number): Promise<void> {
     if (after > 0) await idlePause(after);
     const { acquires, timeout, patience = 0 } = this;
-    // If it was granted, a renewal may still arrive within the timeout, and give the lock a whole ttl again.
+    // If the lock was granted, a renewal may still arrive within the timeout, and give the lock a whole ttl again.
     const late = Number.isNaN(this.since) ? 0 : timeout;
-    // It may also have a place in the store's queue. If that stays, the store later reserves the lock for a second.
+    // The token may also have a place in the store's queue. If that place stays, the store later reserves the lock for
+    // it, and other processes lose a second.
     const ttl = Math.max(this.#longestTtl + late, patience);
-    // It may hang like the attempt before it, on a locked row for instance, and must leave room for renewals.
+    // The release waits for admission, to leave room for renewals: it may hang as the attempt did, on a locked row for
+    // instance.
     const send = (caller: Caller) =>
       whenAdmitted(this.store, 'giveBack', caller, () => this.#release());
     const release = () => throttleRelease(this.store, () => this.#ask('release', send));
@@ -194,9 +198,10 @@ export class LockRequest implements Lock {
   }
 
   /**
-   * Optimized for the usual case, in which the first attempt succeeds.
+   * Sends a request under a time limit, and wraps its failure in a `StoreError`. Optimized for the usual case, in which
+   * the first request succeeds.
    *
-   * @param mostSends how often to send the request, if it fails.
+   * @param mostSends how often the request is sent in all, if it keeps failing.
    */
   #ask<T>(
     operation: Operation,
@@ -237,7 +242,7 @@ export class LockRequest implements Lock {
   }
 }
 
-/** The same caller, which also stops waiting once `isWanted` returns false. */
+/** A copy of `caller` that also stops waiting once `isWanted` returns false. */
 function whileWanted(caller: Caller, isWanted: () => boolean): Caller {
   return { ...caller, isWaiting: () => caller.isWaiting() && isWanted() };
 }
@@ -246,7 +251,7 @@ function isAmount(value: unknown): boolean {
   return value === undefined || (typeof value === 'number' && value >= 0);
 }
 
-/** Stores must answer with a boolean. */
+/** Returns `decision`. Throws if it is not a boolean, or if the details of the store's `answer` are invalid. */
 function expected<T>(decision: T, answer: unknown, areDetailsValid = true): T {
   if (typeof decision === 'boolean' && areDetailsValid) return decision;
   // A fence may be a bigint, which JSON cannot show.

@@ -1,7 +1,7 @@
 /**
- * Lets the callers that try the same lock share requests. While one request is in flight, further callers wait. Then one
- * of them asks, and its refusal counts for all that were waiting at that moment. A later caller needs a later request,
- * since the lock may have come free before its call.
+ * Lets the callers that try the same lock share requests. While one request is in flight, further callers wait. Then
+ * one of them asks, and its refusal counts for all that were waiting at that moment. A later caller needs a later
+ * request, since the lock may have come free before its call.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { clock, type Moment, now } from '../base/clock.js';
@@ -28,17 +28,20 @@ interface WaitingTry extends Try {
   reject(error: unknown): void;
 }
 
-/** How long callers wait for a request at most, in milliseconds. Its connection may be dead, while others work. */
+/**
+ * For how many milliseconds callers wait for another caller's request before one of them sends its own. The connection
+ * of that request may be dead, while other connections work.
+ */
 const stallAfter = (timeout: number) => Math.min(250, timeout / 5);
 
-/** By key. An object, not a Map: `local-locks.ts` says why. */
+/** The tries of one store, by name and limit. An object, since a long-lived Map that changes with each try is slow. */
 type Locks = Record<string, Tries>;
 
 /** The tries on one lock with one limit. Exists while a request is in flight. */
 class Tries {
   readonly #locks: Locks;
   readonly #key: string;
-  /** Oldest first. Undefined for most locks. */
+  /** The callers that wait for a shared answer, oldest first. Undefined until a second caller joins. */
   #waiting: Set<WaitingTry> | undefined;
   /** Counts the rounds of requests. Only the latest round starts the next one. */
   #round = 0;
@@ -49,7 +52,7 @@ class Tries {
     this.#key = key;
   }
 
-  /** @param others get the refusal or the error, too. */
+  /** Sends the request of `own`. If it is refused or fails, `others` get the same outcome. */
   ask(own: Try, others?: readonly WaitingTry[]): Promise<Attempt> {
     const round = this.#round;
     const answer = own.send();
@@ -88,14 +91,14 @@ class Tries {
       this.#answer(waiting, (each) => each.resolve({ granted: false }));
       return;
     }
-    // The newest callers ask, since they wait the longest for the answer.
+    // The newest callers ask, since they have the most time left for the answer.
     const askers = waiting.splice(-room);
     this.#waiting = new Set(waiting);
     for (const asker of askers) asker.resolve(this.ask(asker, waiting));
     if (waiting[0]) this.#watchForStall(waiting[0].caller);
   }
 
-  /** Skips callers that have sent a request of their own since. */
+  /** Calls `answer` for each of `tries`, except for those that already have an answer or a request of their own. */
   #answer(tries: readonly WaitingTry[] | undefined, answer: (each: WaitingTry) => void): void {
     for (const each of tries ?? []) if (this.#waiting?.delete(each)) answer(each);
   }
@@ -105,7 +108,10 @@ class Tries {
   }
 }
 
-/** How many more callers may get a lock that was just granted. If the grant becomes no lease, one asks again. */
+/**
+ * How many more callers may ask for a lock that was just granted. If the grant may not become a lease, because it came
+ * late or its caller has left, one caller asks again.
+ */
 function roomBeside({ request, caller }: Try): number {
   const isLease = caller.isWaiting() && now() < request.sentAt + request.ttl / 2;
   return isLease ? request.limit - 1 : 1;

@@ -1,6 +1,6 @@
 /**
- * The state of one lease: when it expires, its renewal, and its end. It does not refer to a `HeldLease` that the caller
- * was handed, so that this can be garbage-collected if the caller forgets to release it.
+ * The state of one lease: when it expires, its renewal, and its end. It is separate from the caller's `HeldLease`, so
+ * that the garbage collector can remove a `HeldLease` that the caller forgot to release. The renewals then stop.
  */
 import { Alarm } from '../base/alarm.js';
 import { type Moment, now } from '../base/clock.js';
@@ -36,7 +36,10 @@ function renewalAfter(start: Moment, ttl: number): Moment {
   return due - (due % Math.min(50, ttl / 100));
 }
 
-/** Until the store has the owner, a lease is renewed as if its ttl were at most this: so within ten seconds. */
+/**
+ * Until a renewal has told the store who the owner is, renewals are timed as if the ttl were at most this many
+ * milliseconds. So the store learns the owner within ten seconds.
+ */
 const longestTtlWithoutOwner = 29_000;
 
 export class LeaseState implements LocalLease {
@@ -60,14 +63,14 @@ export class LeaseState implements LocalLease {
   #extensionError: unknown;
   /** Set by the first extension that tells the store the owner. */
   #owner: LeaseOwner | undefined;
-  /** The caller's `HeldLease`, until the first renewal. From then on nothing here may keep it alive: see `#renew`. */
+  /** The caller's `HeldLease`. The first renewal drops this reference, so that a forgotten lease can be collected. */
   #handle: WeakKey | undefined;
   #loss: LeaseLostError | undefined;
   /** Created when somebody reads `lost`. */
   #controller: AbortController | undefined;
   /** A lease that is lost together with this one. */
   partner: LeaseState | undefined;
-  /** A `HeldLease` that must not be garbage-collected while it is held. This reference is all that it takes. */
+  /** Keeps a `HeldLease` from being garbage-collected while it is held. Nothing reads this field. */
   kept: object | undefined;
 
   constructor(request: LockRequest, isRenewed: boolean, handle: WeakKey) {
@@ -106,7 +109,7 @@ export class LeaseState implements LocalLease {
     return Math.min(this.ttl, this.#leftAt(now()));
   }
 
-  /** Aborts when the loss is published. If that was before, it has aborted already. */
+  /** Aborts when the loss is published. If it is first read after that, it has aborted already. */
   get lost(): AbortSignal {
     if (!this.#controller) {
       this.#controller = new AbortController();
@@ -115,7 +118,7 @@ export class LeaseState implements LocalLease {
     return this.#controller.signal;
   }
 
-  /** The error if the lease is lost: always the same one. Otherwise undefined. */
+  /** The error for the loss, which is the same object on each read. Undefined unless the lease is lost. */
   get loss(): LeaseLostError | undefined {
     if (this.phase === 'lost') this.#loss ??= this.#expired();
     return this.#loss;
@@ -157,14 +160,19 @@ export class LeaseState implements LocalLease {
     return isHeld;
   }
 
-  /** Tells the callers who wait in this process: see {@link Successors.leaseEnded}. */
+  /**
+   * Tells the waiting callers of this process that the lease has ended.
+   *
+   * @param release the request that releases the lock, if one has just been sent.
+   * @param after for how many milliseconds the store still keeps the lock taken.
+   */
   reportEnd(release?: Promise<boolean>, after?: number): void {
     this.#lock.end(this, release, after);
   }
 
-  /** See {@link Successors.chooseHeir}. */
+  /** The token of this process's next caller, if the release is to pass the lock on to that caller. */
   chooseHeir(): string | undefined {
-    // If the lock is shared, the next place is for the first in the store's queue.
+    // The room that a shared lease leaves goes to the first token in the store's queue.
     return this.isExclusive ? this.#lock.queue?.chooseHeir() : undefined;
   }
 
@@ -188,7 +196,7 @@ export class LeaseState implements LocalLease {
     if (this.partner && this.partner.#phase === 'held') this.partner.lose(loss);
   }
 
-  /** If the lease has expired, this publishes the loss first. */
+  /** Whether the lease is held. If it has just expired, this publishes the loss first. */
   #isHeld(): boolean {
     if (this.#phase === 'held' && this.phase === 'lost') this.lose(this.#expired());
     return this.#phase === 'held';
@@ -233,7 +241,10 @@ export class LeaseState implements LocalLease {
     publish('renewed', this.request, (time) => ({ ttl: asked, latency: time - start }));
   }
 
-  /** None for a lease that may still be short, and none after a failure, which the owner may have caused. */
+  /**
+   * The owner to send with an extension. Undefined while the lease is so young that it may turn out to be short. Also
+   * undefined after a failed extension, since writing the owner may have caused the failure.
+   */
   #ownerToSend(present: Moment): LeaseOwner | undefined {
     const heldFor = present - this.request.since;
     if (this.#extensionError || heldFor < Math.min(this.ttl / 4, 1_000)) return undefined;

@@ -12,7 +12,8 @@ export function noAnswer(store: LockStore, timeout: number): Error {
 }
 
 /**
- * The store's explanation, if it has one. If its getters throw, the caller must still hear that there was no answer.
+ * Why there was no answer, if the store knows. An error of the store's getters is ignored, since the caller must still
+ * hear that there was no answer.
  */
 function obstacleOf(store: LockStore): string | undefined {
   try {

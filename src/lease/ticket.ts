@@ -11,7 +11,7 @@ export interface LeaseTicket {
   readonly name: string;
   /** Identifies the holder to the store. */
   readonly token: string;
-  /** In milliseconds. */
+  /** The time to live of the lease, in milliseconds. `adopt` asks for at most this ttl. */
   readonly ttl: number;
   /** The fence of the lease, where the store has fences. */
   readonly fence?: number | undefined;

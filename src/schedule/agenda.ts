@@ -1,4 +1,6 @@
-/** Follows the clock: knows which run is the latest due one, and has the runs audited for which nobody here stands by. */
+/**
+ * Follows the clock to know the latest due run. Starts an audit for each run for which this server does not stand by.
+ */
 import { clock } from '../base/clock.js';
 import { type AuditTerms, audit } from './audit.js';
 import { DueRun } from './due-run.js';
@@ -26,7 +28,10 @@ export class Agenda {
     this.next = plan.timetable.after(start);
   }
 
-  /** Runs never pile up: after an overrun, a suspension or a jump of the clock, only this one may start. */
+  /**
+   * The latest due run. Runs never pile up: after an overrun, a suspension or a jump of the clock, only this run may
+   * start.
+   */
   latest(): DueRun | undefined {
     const time = clock.wall();
     // A clock that was far ahead has been corrected. Do not wait for it to get there again.
@@ -73,7 +78,10 @@ export class Agenda {
     if (!isCaughtUp && latest.records.areKept) this.audit(latest, { isExpected });
   }
 
-  /** When the job stops: leaves a run that is due at this very moment, or the pause before a retry, to its successor. */
+  /**
+   * Called when the job stops. If the application schedules the job again, the new job inherits a run that is due at
+   * this very moment, or the pause before a retry.
+   */
   handOn(): void {
     const run = this.latest();
     // With `catchUp: 0`, a run that is interrupted is not resumed.

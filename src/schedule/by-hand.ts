@@ -32,7 +32,10 @@ export async function runByHand(
 
 let lastExtra = -Infinity;
 
-/** A period for `recordIn` that no other run has: it has milliseconds, and differs from the last one. */
+/**
+ * The slot of a run outside the timetable. `recordIn` needs a period that no other run has, so this period includes
+ * milliseconds, and differs from that of the last such run.
+ */
 function extraSlot({ timetable }: Plan): Slot {
   const time = Math.floor(clock.wall());
   lastExtra = Math.abs(time - lastExtra) < 1_000 ? Math.max(time, lastExtra + 1) : time;

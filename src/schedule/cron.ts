@@ -54,7 +54,10 @@ class CronTimetable implements Timetable {
     });
   }
 
-  /** Goes back in doubling steps until a run lies between, and then forward in halving steps. */
+  /**
+   * Finds the latest run at `time`. Goes back in doubling steps until it has passed a run, and then forward in halving
+   * steps.
+   */
   #searchBack(time: number): number {
     let step = 1_000;
     while (this.after(time - step) > time) step *= 2;
@@ -63,7 +66,7 @@ class CronTimetable implements Timetable {
     return this.after(before);
   }
 
-  /** Not kept: an instance takes 80 kB. */
+  /** Creates a new `Cron` each time, since keeping an instance would take 80 kB. */
   #cron(): Cron {
     const zone: CronOptions =
       this.#timeZone === 'UTC' ? { utcOffset: 0 } : { timezone: this.#timeZone };
@@ -92,7 +95,10 @@ function cronerWarning(): string | undefined {
 
 const answers = new Map<string, unknown>();
 
-/** An answer takes up to a millisecond, and thousands of schedules with the same pattern ask at the same moment. */
+/**
+ * Caches the answer to a question. An answer takes up to a millisecond, and thousands of schedules with the same
+ * pattern ask at the same moment.
+ */
 function remembered<T>(question: string, answer: () => T): T {
   if (answers.size >= 1_000) answers.clear();
   if (!answers.has(question)) answers.set(question, answer());

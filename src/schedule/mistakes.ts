@@ -25,7 +25,9 @@ export function patternWarning(pattern: string): string | undefined {
   return undefined;
 }
 
-/** What to write in place of a pattern that croner has refused. Undefined if its own message must do. */
+/**
+ * What to write in place of a pattern that croner has refused. Undefined if there is no better advice than croner's.
+ */
 export function adviceOn(pattern: string): string | undefined {
   const fields = fieldsOf(pattern);
   if (/^@every/i.test(pattern)) return 'write an interval with its unit, such as "@every 90m"';
@@ -50,7 +52,9 @@ function fieldsOf(pattern: string): string[] {
   return pattern.trim().split(/\s+/);
 }
 
-/** Amazon EventBridge has the year last, and `?` for the day or the weekday. Here these would be the hour or the month. */
+/**
+ * Amazon EventBridge has the year last, and `?` for the day or the weekday. Here these would be the hour or the month.
+ */
 function isFromEventBridge(fields: readonly string[]): boolean {
   return fields.length === 6 && (fields[2] === '?' || fields[4] === '?');
 }
@@ -82,13 +86,19 @@ function intervalAdvice(step: number, unit: string): string {
   return `For even spacing, write the interval "${step}${unit}" in place of the pattern`;
 }
 
-/** `BST` means Bangladesh, and `EST` has no DST. Only the European abbreviations mean what people expect. */
+/**
+ * A warning for an abbreviated zone: `BST` means Bangladesh, and `EST` has no DST. Only the European abbreviations mean
+ * what people expect.
+ */
 export function zoneWarning(timeZone: string, fullName: string): string | undefined {
   if (!/^[a-z]{3}$/i.test(timeZone) || /^(UTC|UCT|GMT|[CEMW]ET)$/i.test(timeZone)) return undefined;
   return `The time zone ${shown(timeZone)} is an abbreviation, and is read as ${fullName}. Name a place, such as "Europe/London" or "America/New_York"`;
 }
 
-/** A start that is not punctual pauses for one ttl, and the runs that become due in that time are skipped. */
+/**
+ * A warning if the ttl is too long for the timetable. A server that gets the lock late pauses for one ttl, and the runs
+ * that become due in that time are skipped.
+ */
 export function ttlWarning(timetable: Timetable, ttl: number, time: number): string | undefined {
   const first = timetable.after(time);
   const second = timetable.after(first);
@@ -97,7 +107,10 @@ export function ttlWarning(timetable: Timetable, ttl: number, time: number): str
   return `The ttl of ${ttl} ms is too long for ${shown(timetable.id)}, whose runs are ${interval} ms apart: after a slow answer or a failure, a server pauses for one ttl and skips runs. Set ttl to at most ${interval / 2}`;
 }
 
-/** With a real server, a test may fake timers for its own purposes, and Dlock must not follow them. */
+/**
+ * A warning if a test with a `MemoryStore` has forgotten `followFakeTimers`. With a real server, a test may fake timers
+ * for its own purposes, and Dlock must not follow them.
+ */
 export function timersWarning(store: LockStore): string | undefined {
   if (!ignoresFakeTimers() || store.dlockInMemory !== true) return undefined;
   return 'The timers are faked, but Dlock uses the real ones, so advancing them runs no job. Call followFakeTimers() from dlock-js before schedule';
@@ -131,7 +144,10 @@ export function claimName(job: ActiveJob): () => void {
   };
 }
 
-/** Tests may schedule the same body several times, to imitate servers. That is no mistake. */
+/**
+ * Warns if the job is scheduled twice with different bodies. The same body twice is no mistake, since tests do that to
+ * imitate several servers.
+ */
 async function warnOfTwins(job: ActiveJob, jobs: ReadonlySet<ActiveJob>): Promise<void> {
   const { name, timetable, body, terms } = job;
   const twins = [...jobs].filter(

@@ -11,7 +11,10 @@ import { tolerance } from './witness.js';
 /** By store: the runs that have been handed on, each as its due time and the name of its job. */
 const handedOn = new WeakMap<LockStore, Set<string>>();
 
-/** If the run is due within a second of now, a job that is scheduled within a ttl takes it. */
+/**
+ * Hands on the run at `time`, if it is due within a second of now. A job of the same name that is scheduled within a
+ * ttl takes it.
+ */
 export function handOn({ store, name, terms }: Plan, time: number): void {
   if (Math.abs(time - clock.wall()) > tolerance) return;
   const runs = handedOn.get(store) ?? new Set();
@@ -35,10 +38,13 @@ export interface KnownFailure {
   readonly hasFailedHere: boolean;
 }
 
-/** By store, and by the same keys. */
+/** By store: the failures that have been handed on, each under its run's due time and the name of its job. */
 const failures = new WeakMap<LockStore, Map<string, KnownFailure>>();
 
-/** A job that is scheduled within a ttl goes on with the pause before the retry. */
+/**
+ * Hands on a run's last failure. A job of the same name that is scheduled within a ttl goes on with the pause before
+ * the retry.
+ */
 export function handOnFailure(
   { store, name, terms }: Plan,
   time: number,

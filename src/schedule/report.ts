@@ -3,15 +3,16 @@ import { DlockError, reasonOf } from '../base/errors.js';
 import { warn } from '../base/warnings.js';
 import { jobNamed, type Plan } from './plan.js';
 
-/** A run for messages. */
+/** Names a run in a message. */
 export function runNamed(name: string, period: string): string {
   return `run ${period} of ${jobNamed(name)}`;
 }
 
 /**
- * Never rejects: if `onError` fails, both errors become a warning.
+ * Calls `onError`, or warns if the job has none. Never rejects: if `onError` fails, both errors become a warning.
  *
- * @param outlook says what follows. Only the default warning has it, since `onError` gets the body's error unchanged.
+ * @param outlook says whether and when a retry follows. Only the default warning has it, since `onError` gets the
+ * body's error unchanged.
  */
 export async function reportError(
   { name, onError }: Plan,

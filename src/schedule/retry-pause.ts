@@ -1,11 +1,11 @@
 /**
- * When the pause before a retry ends on this server. It counts from the failure, so that all servers agree, however late
- * they came. The fault may be that of one server, so they ask for the lock in this order:
+ * When the pause before a retry ends on this server. It counts from the failure, so that all servers agree, however
+ * late they came. The fault may be that of one server, so they ask for the lock in this order:
  *
- * 1. those that have followed the run, and have not failed
- * 2. those that have failed in an earlier attempt
- * 3. those that came after the last failure, one of which may be the server that failed, after a restart
- * 4. the one that has failed last
+ * 1. servers that have followed the run, and have not failed
+ * 2. servers that have failed in an earlier attempt
+ * 3. servers that came after the last failure, one of which may be the server that failed, after a restart
+ * 4. the server that has failed last
  */
 import { clock } from '../base/clock.js';
 import { sleepUnlessAborted } from '../waiting/sleep.js';
@@ -15,7 +15,10 @@ import { ageOfLastFailure, type RunRecords } from './records.js';
 import { failureHandedOn, type KnownFailure } from './reload.js';
 import { tolerance } from './witness.js';
 
-/** In milliseconds. It is longer than the pause between two polls of a server that waits for the lock. */
+/**
+ * For how many milliseconds at most a server that has failed lets the others go first. This is longer than the pause
+ * between two polls of a server that waits for the lock.
+ */
 const longestHeadStart = 1_500;
 
 export class RetryPause {
@@ -59,27 +62,30 @@ export class RetryPause {
   }
 
   /**
-   * Sleeps for `ms` milliseconds, unless the job is stopped or `signal` aborts. It asks after each ttl whether an attempt
-   * has followed the one with this number, and then ends early, since the server of that attempt may die.
+   * Sleeps for `ms` milliseconds, unless the job is stopped or `signal` aborts. It asks after each ttl whether an
+   * attempt has followed the one with this number, and then ends early, since the server of that attempt may die.
    */
   async sleep(attempt: number, ms: number, signal?: AbortSignal): Promise<void> {
     const { terms, shutdown } = this.#plan;
     if (ms <= terms.ttl + tolerance) return sleepUnlessAborted(ms, shutdown.stopping, signal);
     const over = new AbortController();
-    // Beside the sleep, so that a request that hangs does not delay the retry or the next run.
+    // Ask in parallel with the sleep, so that a request that hangs does not delay the retry or the next run.
     void this.#untilBegun(attempt + 1, over.signal).then(() => over.abort());
     await sleepUnlessAborted(ms, shutdown.stopping, signal, over.signal);
     over.abort();
   }
 
-  /** Never rejects. */
+  /** Asks once each ttl, until the attempt with this number has begun or `signal` aborts. Never rejects. */
   async #untilBegun(attempt: number, signal: AbortSignal): Promise<void> {
     const hasBegun = () => inTurn(this.#plan, () => this.#records.hasBegun(attempt));
     do await sleepUnlessAborted(this.#plan.terms.ttl, signal);
     while (!signal.aborted && !(await hasBegun().catch(() => false)));
   }
 
-  /** The milliseconds that put this server into its place, after a failure elsewhere that is `age` milliseconds old. */
+  /**
+   * How many milliseconds this server adds to its pause, after a failure elsewhere that is `age` milliseconds old.
+   * Servers that have failed before, or that came after the failure, add more, so that the others ask first.
+   */
   #delayFor(age: number): number {
     const step = this.#headStart / 4;
     if (this.failure) return this.failure.hasFailedHere ? step : 0;
@@ -89,7 +95,10 @@ export class RetryPause {
     return hasFollowed ? offset : Math.min(age, step + offset);
   }
 
-  /** If all servers reload after the pause has ended, the others need their head start again. */
+  /**
+   * The failure that the previous job handed on at a reload. If this server has failed, it gives the others their head
+   * start again, since all servers may have reloaded after the pause had ended.
+   */
   #inherit(pause: number): KnownFailure | undefined {
     const failure = failureHandedOn(this.#plan, this.#records.slot.time);
     if (!failure?.hasFailedHere) return failure;
@@ -97,7 +106,10 @@ export class RetryPause {
     return { ...failure, at: Math.max(failure.at, clock.monotonic() + delay - pause) };
   }
 
-  /** 0 if the store fails or cannot tell, or if it has missed this failure and gives the age of an earlier one. */
+  /**
+   * How many milliseconds ago the attempt failed, according to the store. 0 if the store fails or cannot tell, or if it
+   * has missed this failure and gives the age of an earlier one.
+   */
   async #ageInStore(): Promise<number> {
     const age = await ageOfLastFailure(this.#plan).catch(() => Infinity);
     // The margins allow for a store that rounds, and for a clock that is behind.
@@ -107,7 +119,10 @@ export class RetryPause {
     return age <= oldest ? Math.max(0, age) : 0;
   }
 
-  /** The head start of the others must not cost a retry that would just fit. */
+  /**
+   * The head start that the other servers get after `pause`. It is shortened if a retry would otherwise no longer fit
+   * before the next run.
+   */
   #headStartAfter(pause: number): number {
     const spare = this.timeToBegin - pause;
     return spare > 0 ? Math.min(this.#headStart, spare / 2) : this.#headStart;

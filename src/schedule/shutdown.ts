@@ -16,7 +16,7 @@ export class Shutdown {
     return this.#aborting.signal;
   }
 
-  /** Makes `stop` wait for a task. Its result is the caller's concern. */
+  /** Makes `stop` wait for a task. The task's result or error is ignored here. */
   track(task: Promise<unknown>): void {
     const forget = () => this.#tasks.delete(task);
     this.#tasks.add(task);

@@ -44,7 +44,7 @@ export function checkStore(plan: Plan): void {
 async function send({ store, name, terms }: Plan, { jobs, cancel }: Check): Promise<void> {
   const lock = { store, name: periodLock(name, 'startup check') };
   const request = new LockRequest(lock, newToken(), terms);
-  // Its time limit must not run out while the application is still creating jobs.
+  // The request's time limit must not run out while the application is still creating jobs.
   await sleepUnlessAborted(0, cancel.signal);
   try {
     cancel.signal.throwIfAborted();

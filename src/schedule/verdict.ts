@@ -16,7 +16,7 @@ export interface Situation {
   readonly part: Part;
   /** Whether the next run is due, or `wait` has ended. */
   readonly isOver: boolean;
-  /** Whether the job was scheduled here before that, or at most a ttl later. */
+  /** Whether the job was scheduled here at most a ttl after the run's time had run out. */
   readonly cameInTime: boolean;
 }
 
@@ -35,12 +35,12 @@ export type Verdict =
 const mostDeaths = 3;
 
 /**
- * A job may also make each process shut down. Without `attempts`, a run begins at most this often. That leaves room for a
- * rolling deployment, which can stop a long job once on each server.
+ * A job may also make each process shut down. Without `attempts`, a run begins at most this often. That leaves room for
+ * a rolling deployment, which can stop a long job once on each server.
  */
 const mostAttempts = 20;
 
-/** In milliseconds. A longer `retryDelay` is kept, but does not grow. */
+/** The longest pause before a retry, in milliseconds. A longer `retryDelay` is kept, but does not grow. */
 const longestPause = 3_600_000;
 
 export function decide(

@@ -17,7 +17,7 @@ export const tolerance = 1_000;
 
 const recordLife = 3_600_000;
 
-/** All times are by the wall clock, as due times are. */
+/** Tracks until when a store may have lost locks unnoticed. All times are by the wall clock, as due times are. */
 export class Witness {
   #record: LockRequest | undefined;
   /** Until when the store may have lost data unnoticed. */
@@ -26,7 +26,7 @@ export class Witness {
   #renewal = Promise.resolve();
   #nextRenewal: Promise<void> | undefined;
 
-  /** Notes the end of a turn in the line. */
+  /** Notes that a job's turn in the backlog has ended, and whether the store answered in time. */
   noteTurn(isInTime: boolean): void {
     const time = clock.wall();
     if (!isInTime) this.#doubt(time);
@@ -43,7 +43,10 @@ export class Witness {
     return this.#doubtUntil < time;
   }
 
-  /** Never rejects. Callers share a request, but only one that is sent after their call. */
+  /**
+   * Extends the witness record, or writes a new one if it is gone. Never rejects. Callers share a request, but only one
+   * that is sent after their call.
+   */
   renew(plan: Plan): Promise<void> {
     this.#nextRenewal ??= this.#renewal.then(() => {
       this.#nextRenewal = undefined;
@@ -63,7 +66,7 @@ export class Witness {
       await record.writeRecord();
       this.#record = record;
     } catch {
-      // It is published as an event.
+      // The request has published its failure as the event `store-error`.
     }
     this.#doubt(clock.wall());
   }

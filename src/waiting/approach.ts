@@ -5,25 +5,24 @@
 import { clock } from '../base/clock.js';
 
 const shortest = 3;
-/**
- * The longest pause of the first two in the queue. For the others it grows with the number of processes before them.
- */
+/** The longest pause with up to two processes ahead in the queue. Further back, it grows with their number. */
 const longest = 250;
-/** A pause is this share of the time until the turn, or of the time by which the turn before it is overdue. */
+/** A pause lasts for this share of the estimated time until this process's turn. */
 const shareOfWait = 0.9;
+/** If the queue has not moved when it should have, a pause lasts for at least this share of the delay. */
 const shareOfDelay = 1 / 5;
-/** How many waits are remembered. */
 const rememberedWaits = 3;
 
 export class Approach {
   /** How long one turn took, on average, in each of the last waits. The newest is first. */
   #turns = [10];
-  /** When the present wait began, or undefined if there is none; and how many others were before it. */
+  /** When the present wait began. Undefined between waits. */
   #start: number | undefined;
   #aheadAtStart = 0;
-  /** How many others were before it at the last answer, when that came, and since when it has been that number. */
+  /** How many processes were ahead of this one at the last answer. */
   #ahead = 0;
   #answeredAt = 0;
+  /** When the number of processes ahead last changed. */
   #movedAt = 0;
 
   granted(): void {
@@ -46,7 +45,7 @@ export class Approach {
     if (ahead !== this.#ahead) this.#movedAt = present;
     this.#ahead = ahead;
     this.#answeredAt = present;
-    // The shortest turn, since all others wait while a process sleeps through its turn.
+    // Assume the shortest of the last turns, since all other processes wait if this one sleeps through its turn.
     const turn = Math.min(...this.#turns);
     const expected = this.#start + (this.#aheadAtStart + 1) * turn - present;
     const left = Math.min(Math.max(expected, ahead * turn), (ahead + 1) * turn);

@@ -27,15 +27,18 @@ import { WakeUps } from './wake-ups.js';
 const linger = 1_000;
 
 /**
- * While other processes wait, this process may still pass the lock on to its own callers: for how many milliseconds
- * after the first lease, and how many leases it gives in all.
+ * For how many milliseconds after its first lease this process may pass the lock on to its own callers, while other
+ * processes wait.
  */
 const longestTurn = 25;
+/** How many leases the callers of this process may get in one turn. */
 const mostLeases = 10;
 
 /**
- * Two clocks are in use, and their times must not be mixed: `now()` gives a `Moment`, for when leases begin and end,
- * and `clock.monotonic()` gives a number for all else. See `clock.ts`.
+ * The callers in this process that wait for one lock.
+ *
+ * It uses two clocks, whose times must not be mixed. `now()` gives a `Moment`, for when leases begin and end, and
+ * includes suspensions of the machine. `clock.monotonic()` gives a number for all else.
  */
 export class LocalQueue implements Successors, WaiterEvents {
   readonly #lock: Lock;
@@ -49,7 +52,7 @@ export class LocalQueue implements Successors, WaiterEvents {
   /** When the present turn ends, and how many leases it has given so far. */
   #turnEnd = -Infinity;
   #turnLeases = 0;
-  /** The last release passes the lock on to the next caller here, before other processes. */
+  /** Whether the last release passes the lock on to this process's next caller, ahead of other processes. */
   #isPassedOn = false;
   /** The release of this process's last lease, while it is in flight. Resolves to true if the lease was still held. */
   #release: Promise<boolean | undefined> | undefined;
@@ -58,7 +61,7 @@ export class LocalQueue implements Successors, WaiterEvents {
   /** Until when the lock is known to have been held, by anybody. */
   #heldUntil: Moment = -Infinity;
 
-  /** The queue for a lock. */
+  /** Returns the queue for a lock, and creates it if there is none. */
   static at(lock: Lock): LocalQueue {
     const open = LocalLock.find(lock.store, lock.name)?.queue as LocalQueue | undefined;
     return open ?? outsideCallers(() => new LocalQueue(lock));
@@ -95,7 +98,8 @@ export class LocalQueue implements Successors, WaiterEvents {
 
   timedOut(waiter: Waiter): void {
     const { limit, wait } = waiter.options;
-    // Say "held" only if the store said so. Whatever keeps out the first caller keeps out those behind it.
+    // Say "held" only if the lock is known to have been held. If leases of this process keep out the first caller, they
+    // also keep out the callers behind it.
     const [first = waiter] = this.#waiters;
     const isHeld =
       this.wasHeldSince(waiter.since) || this.#isFull(Math.min(limit, first.options.limit));
@@ -127,7 +131,10 @@ export class LocalQueue implements Successors, WaiterEvents {
     return isHeld && first !== undefined && this.#isFull(first.options.limit);
   }
 
-  /** Notes the decision in `#isPassedOn`. The returned token becomes the place of this process. */
+  /**
+   * Decides whether the coming release passes the lock on to this process's next caller. If so, and if the store keeps
+   * a queue, returns the token with which that caller will ask. That token becomes the place of this process.
+   */
   chooseHeir(): string | undefined {
     const [first] = this.#waiters;
     if (!first) return undefined;
@@ -185,15 +192,15 @@ export class LocalQueue implements Successors, WaiterEvents {
         await this.#serveFirst(first);
       } catch (error) {
         if (error === withdrawn) continue;
-        // The failed attempt has given it up.
+        // The failed attempt has given the place back.
         this.#place = undefined;
         this.#isPassedOn = false;
-        // The first caller asked for all of them, and all must hear of the outage.
+        // The first caller asked on behalf of all callers, so all must hear of the outage.
         for (const waiter of this.#waiters.splice(0)) waiter.reject(error);
       }
     }
     this.#isServing = false;
-    // The next caller may have stopped waiting right before its turn.
+    // The next caller may have stopped waiting right before it would have asked.
     this.#isPassedOn = false;
     this.#leavePlace();
     this.#closeWhenIdle();
@@ -215,7 +222,11 @@ export class LocalQueue implements Successors, WaiterEvents {
     else await this.#ask(first, release);
   }
 
-  /** @param release is in flight, right before this attempt. */
+  /**
+   * Makes one attempt for the first caller. After a refusal, waits until it is time to ask again.
+   *
+   * @param release this process's last release, if it is still in flight.
+   */
   async #ask(first: Waiter, release: Promise<unknown> | undefined): Promise<void> {
     const how = { place: this.#place, patience: this.#wakeUps.patience };
     this.#wakeUps.asking();
@@ -224,7 +235,8 @@ export class LocalQueue implements Successors, WaiterEvents {
     this.#isPassedOn = false;
     if (!outcome) {
       this.#place = undefined;
-      // Earlier refusals no longer count, or an outage could be reported as "held".
+      // The process was paused during the attempt. Earlier refusals no longer count, or an outage could be reported as
+      // "held".
       this.#heldUntil = -Infinity;
       return;
     }

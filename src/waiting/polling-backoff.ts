@@ -19,10 +19,11 @@ const window = 16;
 const mostUncontended = 8;
 
 export class PollingBackoff {
-  /** When the present wait began, or undefined if there is none; and how long the last one took. */
+  /** When the present wait began. Undefined between waits. */
   #start: number | undefined;
+  /** How long the last wait took. */
   #lastWait = 0;
-  /** The holder at the last refusal, if the store tells; and when this holder was first seen. */
+  /** The holder at the last refusal, if the store names it. */
   #holder: string | undefined;
   #holderSince = 0;
   /** For how many more leases this process stays away from the lock after a release. */

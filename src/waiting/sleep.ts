@@ -3,11 +3,11 @@ import { onAbort } from '../base/abort.js';
 import { clock } from '../base/clock.js';
 
 export class Sleep {
-  /** Resolves when it is over. */
+  /** Resolves when the sleep is over. */
   readonly over: Promise<void>;
   #end = () => {};
   #timer: unknown;
-  /** When it ends, by the monotonic clock. */
+  /** When the sleep ends, by the monotonic clock. */
   #endsAt = Infinity;
 
   /** Lasts for `ms` milliseconds at most. */

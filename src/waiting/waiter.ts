@@ -17,18 +17,21 @@ const finalAskMargin = 250;
 /** If the time limit of a request ends this many milliseconds too late, the process was paused. */
 const shortestPause = 100;
 /**
- * For how many milliseconds even a shorter wait lasts, if an idle store must log in before it can answer. That includes
+ * If a resting store must log in before it can answer, a wait may be prolonged to this many milliseconds. That includes
  * the time after which an opened store falls back to its old client, or tries a second login.
  */
 const loginTime = 3_000;
-/** When that time ends, by store. A login also delays the waits that follow, such as that for the next lock of `acquireAll`. */
+/**
+ * When the `loginTime` of each store ends. A login also delays the waits that follow, such as the wait for the next
+ * lock of `acquireAll`.
+ */
 const loginEnds = new WeakMap<object, number>();
 
 /** What happens to a waiter. */
 export interface WaiterEvents {
-  /** Its whole `wait` has passed. The listener must end the wait, or prolong it. */
+  /** The waiter's whole `wait` has passed. The listener must end the wait, or prolong it. */
   timedOut(waiter: Waiter): void;
-  /** Its wait has ended, in whatever way. */
+  /** The wait has ended, with a lease, with null or with an error. */
   ended(waiter: Waiter): void;
 }
 
@@ -44,13 +47,13 @@ export class Waiter {
   readonly #events: WaiterEvents;
   readonly #waitEnd: Alarm;
   readonly #stopListening: (() => void) | undefined;
-  /** By the monotonic clock. */
+  /** Until when the wait may be prolonged for a login of the store, by the monotonic clock. */
   readonly #loginEnd: number;
   #resolve = (_lease: HeldLease | null) => {};
   #reject = (_error: unknown) => {};
   #hadLastChance = false;
   #isOver = false;
-  /** Whether an attempt was lost to a pause, and the store has not answered promptly since. */
+  /** Whether an attempt has failed because the process was paused, and the store has not answered promptly since. */
   #wasPaused = false;
 
   constructor(lock: Lock, options: ResolvedOptions, events: WaiterEvents) {
@@ -96,8 +99,8 @@ export class Waiter {
   }
 
   /**
-   * Prolongs the wait a little, or returns false if it must end. It may last for `loginTime`, and for one more turn of the
-   * event loop: after the loop was blocked, an answer may have arrived that is not read yet. See `TimeLimit`.
+   * Prolongs the wait a little, or returns false if it must end. The wait goes on while the store may be logging in,
+   * and then for one more iteration of the event loop: after the loop was blocked, an answer may be waiting to be read.
    */
   prolong(): boolean {
     if (this.#hadLastChance) return false;

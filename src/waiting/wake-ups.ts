@@ -16,15 +16,16 @@ import { Sleep } from './sleep.js';
 
 /** The longest sleep, in milliseconds, if the store notifies this process: a notification may get lost. */
 const longestSleep = 3_000;
-/** After this share of the time for which the store keeps a place, it is asked again. */
+/** After this share of the time for which the store keeps a place, this process asks again. */
 const shareOfPlace = 0.6;
-/** The `patience` of a process that the store notifies, and of one that it does not: see `LockStore.acquire`. */
+/** Within how many milliseconds a process asks again if the store notifies it. */
 const watchingPatience = longestSleep / shareOfPlace;
+/** Within how many milliseconds a process asks again if it has no watch. */
 const pollingPatience = 2_000;
-/** The pauses between attempts to open a watch. If the client may not subscribe, all of them fail. */
+/** The pauses after a watch has failed to open. If the client may not subscribe, it fails every time. */
 const newPauses = () => growingPauses(1_000, 60_000);
 
-/** All times are those of the monotonic clock. */
+/** Times the attempts of one local queue. All times are by the monotonic clock. */
 export class WakeUps {
   readonly #lock: Lock;
   readonly #onNews: (news?: News) => void;
@@ -33,8 +34,8 @@ export class WakeUps {
   /** The present sleep. Undefined during an attempt. */
   #sleep: Sleep | undefined;
   /**
-   * When to ask again because of a notification. One that arrives during an attempt counts for the sleep that follows,
-   * since it may be newer than the answer.
+   * When to ask again because of a notification. A notification that arrives during an attempt counts for the sleep
+   * that follows, since it may be newer than the answer.
    */
   #wakeAt = Infinity;
   /** When the store has told this process to ask again, unless it is notified before. */
@@ -45,7 +46,10 @@ export class WakeUps {
   #isQueued = false;
   /** The subscription by which the store notifies this process. */
   #watch: Promise<AsyncDisposable | undefined> | undefined;
-  /** For the next attempt. Undefined before the first refusal if the store has a `watch`, which is opened only then. */
+  /**
+   * The patience to send with the next attempt. If the store has a `watch`, this is undefined until the first refusal,
+   * which opens the watch.
+   */
   patience: number | undefined;
   #watchPauses = newPauses();
   /** When to try again to open a watch. */
@@ -131,7 +135,7 @@ export class WakeUps {
     this.#sleep?.endWithin(ms);
   }
 
-  /** Ends the sleep now, or in `ms` milliseconds unless it was to end for another reason. */
+  /** Ends the sleep in `ms` milliseconds. If `ms` is above 0 and a wake-up is already planned, it does nothing. */
   wake(ms = 0): void {
     if (ms <= 0 || this.#wakeAt === Infinity) this.#wakeWithin(ms);
   }
