@@ -143,26 +143,49 @@ export class Gateway {
       const limit = Math.min(this.#timeout * share, end - start);
       try {
         const answer = await endpoint.ask(path, text, headers, limit);
-        this.#answered.set(endpoint, clock.monotonic());
-        while (endpoint === this.#leftEarly && endpoint !== this.#endpoint) {
-          this.#endpoint.pool.turnAway(new TurnedAway('another endpoint has answered first'));
-          this.#switchFrom(this.#endpoint);
-        }
-        this.#leftEarly = undefined;
+        this.#noteAnswer(endpoint);
         return answer;
       } catch (error) {
-        const isSilent = error instanceof NoAnswer;
-        const isCutOff = error instanceof EtcdError && error.status === unavailable;
-        if (!isSilent && !isCutOff) throw error;
-        // The endpoint has answered other requests meanwhile: only this one is slow, and would be elsewhere, too.
-        const isSlow = isSilent && error.wasSent && (this.#answered.get(endpoint) ?? 0) > start;
-        if (!isSlow) this.#switchFrom(endpoint);
-        if (isSilent && error.cause instanceof TurnedAway) tries--;
-        const mayRepeat = repetition === 'repeatable' || (isSilent && !error.wasSent);
-        if (!mayRepeat || tries >= this.size || clock.monotonic() >= end) throw error;
+        if (!isEndpointFailure(error)) throw error;
+        this.#noteFailure(endpoint, error, start);
+        if (wasTurnedAway(error)) tries--;
+        if (!mayRepeat(repetition, error) || tries >= this.size || clock.monotonic() >= end)
+          throw error;
       }
     }
   }
+
+  /** Records that the endpoint has answered, and returns to it if a renewal has left it too early. */
+  #noteAnswer(endpoint: Transport): void {
+    this.#answered.set(endpoint, clock.monotonic());
+    while (endpoint === this.#leftEarly && endpoint !== this.#endpoint) {
+      this.#endpoint.pool.turnAway(new TurnedAway('another endpoint has answered first'));
+      this.#switchFrom(this.#endpoint);
+    }
+    this.#leftEarly = undefined;
+  }
+
+  /** Leaves the endpoint at which a request has failed, unless only that request was slow. It began at `start`. */
+  #noteFailure(endpoint: Transport, error: unknown, start: number): void {
+    const wasSent = error instanceof NoAnswer && error.wasSent;
+    // If the endpoint has answered other requests meanwhile, this request would be just as slow at another endpoint.
+    const isSlow = wasSent && (this.#answered.get(endpoint) ?? 0) > start;
+    if (!isSlow) this.#switchFrom(endpoint);
+  }
+}
+
+/** Whether the endpoint has not answered, or is cut off from its cluster. Another endpoint may then do better. */
+function isEndpointFailure(error: unknown): boolean {
+  return error instanceof NoAnswer || (error instanceof EtcdError && error.status === unavailable);
+}
+
+function wasTurnedAway(error: unknown): boolean {
+  return error instanceof NoAnswer && error.cause instanceof TurnedAway;
+}
+
+/** Whether a failed request is safe to send again: it is idempotent, or has certainly not reached the server. */
+function mayRepeat(repetition: Repetition, error: unknown): boolean {
+  return repetition === 'repeatable' || (error instanceof NoAnswer && !error.wasSent);
 }
 
 /**

@@ -103,7 +103,7 @@ export class Locks {
       // Either the lock has expired with its lease, or an earlier extension has just replaced the lease.
       if (granted === 0) continue;
       if (granted === leases.secondsFor(ttl) && !isMoving) {
-        if (owner && owner !== storedOwner?.value) this.#writeOwner(keys, owner, held.lease);
+        this.#writeOwner(keys, owner, held.lease, storedOwner?.value);
         return true;
       }
       // From the grant on, the time of the new lease runs.
@@ -114,15 +114,19 @@ export class Locks {
         return [lease, await transact(gateway, { when, does })] as const;
       });
       if (this.#moving.get(holder) === move) this.#moving.delete(holder);
-      leases.revoke(moved.succeeded ? held.lease : lease);
-      if (moved.succeeded && owner) this.#writeOwner(keys, owner, lease);
-      if (moved.succeeded) return true;
+      if (moved.succeeded) {
+        leases.revoke(held.lease);
+        this.#writeOwner(keys, owner, lease);
+        return true;
+      }
+      leases.revoke(lease);
     }
     throw new BusyError('the lock changed each time it was extended');
   }
 
   /** In the background. If it fails, the next renewal writes the owner. */
-  #writeOwner(keys: LockKeys, owner: string, lease: string): void {
+  #writeOwner(keys: LockKeys, owner: string | undefined, lease: string, stored?: string): void {
+    if (!owner || owner === stored) return;
     const does = [operation.put(keys.owner, owner, lease)];
     transact(this.#access.gateway, { does }).catch(() => {});
   }

@@ -2,6 +2,7 @@
 import type { Attempt } from '../../store.js';
 import { BusyError } from '../shared/busy.js';
 import { keptFor, maxRankFactor } from '../shared/queue-policy.js';
+import type { Pair } from './answers.js';
 import { idOf, isReservation } from './keys.js';
 import type { LockWatches } from './lock-watches.js';
 import type { Access, Claim, Locks } from './locks.js';
@@ -26,7 +27,7 @@ export class Queue {
 
   /** If the token cannot take the lock now, adds it to the end of the queue, or renews its place. */
   async join(claim: Claim, patience: number): Promise<JoinResult> {
-    const { gateway, leases, reservations } = this.#access;
+    const { gateway, leases } = this.#access;
     const { keys, token } = claim;
     const [place, id] = [keys.place(token), idOf(token)];
     for (let round = 0; round < maxRounds; round++) {
@@ -47,14 +48,17 @@ export class Queue {
       const hasPlace = own?.lease
         ? (await leases.keepAlive(own.lease)) > 0
         : await this.#add(claim, placeFor);
-      if (hasPlace) {
-        const retryAfter =
-          held && isReservation(held.value) ? reservations.timeLeft(held) : undefined;
-        return { granted: false, placeFor, ...(ahead === 0 && { retryAfter }) };
-      }
+      if (hasPlace) return this.#refusal(held, placeFor, ahead);
       this.#watches.removePlace(keys, id);
     }
     throw new BusyError('the queue changed each time a place in it was asked for');
+  }
+
+  /** The refusal for a token that has a place. Only the first in the queue is told when a reservation expires. */
+  #refusal(held: Pair | undefined, placeFor: number, ahead: number): JoinResult {
+    const { reservations } = this.#access;
+    const retryAfter = held && isReservation(held.value) ? reservations.timeLeft(held) : undefined;
+    return { granted: false, placeFor, ...(ahead === 0 && { retryAfter }) };
   }
 
   /** Resolves to false if the lock has come free, or the place already exists. */

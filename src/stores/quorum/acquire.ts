@@ -60,7 +60,7 @@ export async function acquireMajority(
     if (poll.isFailed || (isLast && !poll.isLost)) throw poll.undecided();
     const { yes, no } = poll;
     await Promise.allSettled(yes.map(undo));
-    if (poll.isLost && (isLast || round >= maxRounds || yes.length === 0)) {
+    if (poll.isLost && isFinalLoss(round, yes.length, isLast)) {
       // Members that have not answered yet may still grant the lock.
       for (const member of members) undo(member).catch(() => {});
       return refusal(poll.answers, majority);
@@ -68,6 +68,11 @@ export async function acquireMajority(
     await pause(Math.random() * maxPause);
     poll.ask([...yes, ...no], ask);
   }
+}
+
+/** Whether a lost round ends the attempt: the time or the rounds are used up, or the caller got no vote at all. */
+function isFinalLoss(round: number, votes: number, isTimeUp: boolean): boolean {
+  return isTimeUp || round >= maxRounds || votes === 0;
 }
 
 /** Waits until a majority has answered, and resolves to how long that took, in milliseconds. */

@@ -77,10 +77,7 @@ export function inspectQuorum(members: readonly Promise<Inspector>[]): Inspector
         const member = await within(answerTime, 'no answer', opened);
         const lacks = new Set<string>();
         for await (const page of pagesWithin(answerTime, member.list(start))) {
-          const taken = page.filter(({ holders, isForeign }) => holders.length > 0 || isForeign);
-          if (taken.some((lock) => lock.isNameInexact && mayBeListed(lock, start)))
-            lacks.add('it has only a hash or a part of some names');
-          yield taken.filter(({ isNameInexact }) => !isNameInexact).map(({ name }) => name);
+          yield takenNames(page, start, lacks);
         }
         const reasons = [...lacks, ...(member.gaps ?? [])];
         for (const reason of reasons) notes.add(`store ${index + 1}: ${reason}`);
@@ -91,6 +88,11 @@ export function inspectQuorum(members: readonly Promise<Inspector>[]): Inspector
         yield [];
       }
     }
+    checkLists(lists, wholeLists);
+  }
+
+  /** Throws unless a majority of the members has listed its locks. Records a gap if too few lists are complete. */
+  function checkLists(lists: number, wholeLists: number): void {
     if (lists < majority)
       throw new Error(`no majority can list its locks: ${[...notes].join('; ')}`);
     if (wholeLists < majority)
@@ -116,6 +118,14 @@ export function inspectQuorum(members: readonly Promise<Inspector>[]): Inspector
       return (await ask((member) => member.replace(name, holder, token))).includes(true);
     },
   };
+}
+
+/** Returns the names of a page's locks that are not free. If a name is unknown, adds the reason to `lacks`. */
+function takenNames(page: readonly LockStatus[], start: string, lacks: Set<string>): string[] {
+  const taken = page.filter(({ holders, isForeign }) => holders.length > 0 || isForeign);
+  if (taken.some((lock) => lock.isNameInexact && mayBeListed(lock, start)))
+    lacks.add('it has only a hash or a part of some names');
+  return taken.filter(({ isNameInexact }) => !isNameInexact).map(({ name }) => name);
 }
 
 /** A list of locks leaves out the periods that are done, so it lacks nothing without their names. */
