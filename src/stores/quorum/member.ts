@@ -3,7 +3,7 @@ import { clock } from '../../base/clock.js';
 import { defaults } from '../../base/defaults.js';
 import { giveBack } from '../../base/give-back.js';
 import { PendingRequests } from '../../base/pending.js';
-import { within } from '../../base/time-timeLimit.js';
+import { within } from '../../base/time-limit.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { BusyError } from '../shared/busy.js';
 import { CheckedStore } from './checked-store.js';
