@@ -73,7 +73,8 @@ export class Table {
       return true;
     } catch (error) {
       if (Object(error).name !== 'ConditionalCheckFailedException') throw error;
-      // The client repeats requests without an answer. So an earlier attempt may already have written the state.
+      // The client repeats a request whose answer is lost. If the first write succeeded, the repeat fails its
+      // condition, so read whether the state is the one that was sent.
       return Object(error).$metadata?.attempts !== 1 && (await this.read(name)).state === next;
     }
   }

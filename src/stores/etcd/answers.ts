@@ -28,7 +28,10 @@ export function parse(text: string): Json | undefined {
   }
 }
 
-/** In a stream, `error` is an object. In an answer, it is the message, and the code is in another field. */
+/**
+ * Reads an error of etcd. In a stream, the field `error` is an object. In a plain answer, that field is the message,
+ * and the code is beside it.
+ */
 export function errorOf(answer: Json): EtcdError {
   const { message, code, grpc_code } = Object(
     typeof answer.error === 'object' ? answer.error : answer,
@@ -60,7 +63,7 @@ export function list(value: unknown, answer: unknown): readonly Json[] {
 
 /** A key and its value. */
 export interface Pair {
-  /** In base64, as etcd sends it. */
+  /** The key in base64, as etcd sends it. */
   readonly key: string;
   readonly value: string;
   readonly createRevision: number;

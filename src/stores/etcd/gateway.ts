@@ -10,25 +10,28 @@ import { type Credentials, Login } from './login.js';
 import { type EtcdTls, NoAnswer, Transport } from './transport.js';
 
 export interface GatewayOptions {
-  /** For a whole request, including attempts at other endpoints, in milliseconds. */
+  /** The time limit of a whole request, including its repeats at other endpoints, in milliseconds. */
   readonly timeout: number;
   readonly tls: EtcdTls;
   readonly credentials: Credentials | undefined;
 }
 
-/** `repeatable`: the request is idempotent. That includes the grant of a lease: an unused one just expires. */
+/**
+ * Whether a request may be sent again although etcd may have carried it out. Idempotent requests are `repeatable`. So
+ * is the grant of an etcd lease, since an unused lease just expires.
+ */
 export type Repetition = 'repeatable' | 'once';
 
 /** A request with a streamed answer. */
 export interface Stream {
   readonly request: ClientRequest;
-  /** Call it when the server cancels the stream. The next request then logs in again: the token may be invalid. */
+  /** Reports that the server has cancelled the stream. The login may be invalid, so the next request logs in again. */
   refused(): void;
 }
 
 /** The part of the time limit after which a request moves on to the next of several endpoints. */
 const shareOfTimeout = 0.4;
-/** The same for a renewal, which gives up after a third of its ttl. */
+/** The part of the ttl after which a renewal leaves a silent endpoint. The renewal gives up after a third. */
 const shareOfTtl = 0.3;
 /** etcd usually rounds a shorter ttl up to this, in milliseconds. */
 const shortestLease = 2_000;
@@ -48,7 +51,10 @@ export class Gateway {
   readonly #answered = new Map<Transport, number>();
   /** Counts up with each change of the endpoint. */
   #current = 0;
-  /** The endpoint that a renewal has left. The gateway returns to it if it answers before any other. */
+  /**
+   * The endpoint that a renewal has left because it was silent. The gateway returns to it if it answers before any
+   * other: it may only have paused, while the next endpoint is dead.
+   */
   #leftEarly: Transport | undefined;
 
   constructor(endpoints: readonly string[], { timeout, tls, credentials }: GatewayOptions) {
@@ -62,7 +68,7 @@ export class Gateway {
     return this.#endpoints.length;
   }
 
-  /** That of the endpoint in use. */
+  /** The connection pool of the endpoint in use. */
   get pool(): Transport['pool'] {
     return this.#endpoint.pool;
   }
@@ -71,7 +77,9 @@ export class Gateway {
     return this.#endpoints.map(({ pool }) => pool);
   }
 
-  /** Runs the requests of a renewal. If the endpoint is silent until that gives up, the next try goes to another. */
+  /**
+   * Runs the requests of a renewal. If the endpoint stays silent, switches to another before the renewal is repeated.
+   */
   async renew<T>(ttl: number, requests: () => Promise<T>): Promise<T> {
     const endpoint = this.#endpoint;
     const switchAfter = shareOfTtl * Math.max(ttl, shortestLease);

@@ -32,7 +32,7 @@ export class HttpConnection implements PooledConnection {
     this.#agent = reportingClose(agent, onClosed);
   }
 
-  /** Any answer will do. The gateway answers a path that does not exist by itself, without a login or a leader. */
+  /** Checks the connection by requesting a path that does not exist. etcd answers that without a login or a leader. */
   ping(): Promise<unknown> {
     const ping = { path: 'ping', body: '{}', headers: {} };
     return responseTo(post(this.#origin, ping, { agent: this.#agent }));

@@ -32,16 +32,16 @@ const maxRounds = 10;
  * fence is the revision of the cluster.
  *
  * etcd rounds a ttl up to whole seconds, usually to at least two. When another node becomes the leader, the ttl of each
- * lease starts again. The store opens its own connections, and closes them after 30 seconds without use. One stays while
- * the process holds or waits for a lock. They do not keep the process alive. For each lock that a process waits for, the
- * store has one more connection, which wakes it.
+ * lease starts again. The store opens its own connections, and closes them after 30 seconds without use. One stays
+ * while the process holds or waits for a lock. They do not keep the process alive. For each lock that a process waits
+ * for, the store has one more connection, which wakes it.
  */
 export class EtcdStore implements LockStore {
   readonly ttl: number;
   readonly timeout: number;
   readonly ownerLabel: string | boolean;
   readonly maxTtl = maxTtl;
-  /** Each needs a connection, and writes to the disks of the cluster. */
+  /** Each attempt needs a connection, and writes to the disks of the cluster. */
   readonly maxAttemptsInFlight: number = 64;
   readonly sharesRefusals: boolean = true;
   /** @internal */

@@ -14,7 +14,7 @@ import { EtcdLeases } from './leases.js';
 import { type EtcdStoreOptions, readEtcdOptions } from './options.js';
 import { compare, encode, operation, transact } from './transactions.js';
 
-/** Each lock of a page needs two more requests. */
+/** How many keys one request lists. Pages are small, since each lock needs two more requests. */
 const pageSize = 50;
 
 export function inspectEtcd(
@@ -25,7 +25,7 @@ export function inspectEtcd(
   const gateway = new Gateway(endpoints, { timeout, tls, credentials });
   const leases = new EtcdLeases(gateway);
 
-  /** @param hash of a long name that is not known itself. Only Dlock writes such a key. */
+  /** @param hash the SHA-256 of a long name, if only the hash is known. Only Dlock writes such a key. */
   async function read(name: string, hash?: string): Promise<LockStatus> {
     const keys = new LockKeys(prefix, name, '', hash);
     const does = [
@@ -48,7 +48,10 @@ export function inspectEtcd(
     return { name, holders: [holder], waiting: places.length };
   }
 
-  /** A long name has a hash in its place. Other keys with a NUL are owners, places and periods. */
+  /**
+   * Reads the lock of a listed key, or returns nothing if the key does not belong in the list. The key of a long name
+   * is a NUL and a hash. Other keys with a NUL are owners, places and periods.
+   */
   function readListed(name: string, start: string): Promise<LockStatus>[] {
     const [, hash] = /^\0([0-9a-f]{64})$/.exec(name) ?? [];
     if (!hash) return isListed(name, start) && !/^\0[^\0]/.test(name) ? [read(name)] : [];

@@ -1,9 +1,9 @@
 /**
  * The keys of a lock in etcd. All begin with the prefix, so that a user of etcd only needs permission for that range.
  *
- * The key of the lock itself is prefix + name. Its value is the token of the holder, or a reservation. The keys of its owner
- * and of the places in its queue have a NUL behind the prefix. No name begins with one NUL; names of Dlock's own locks begin with
- * two.
+ * The key of the lock itself is prefix + name. Its value is the token of the holder, or a reservation. The keys of its
+ * owner and of the places in its queue have a NUL behind the prefix. No name begins with one NUL; names of Dlock's own
+ * locks begin with two.
  */
 import { sha256 } from '../shared/sha256.js';
 import { encode, type Range } from './transactions.js';
@@ -26,7 +26,7 @@ export class LockKeys {
 
   /**
    * @param mailbox the id of the store, in hexadecimal.
-   * @param hash of a long name that is not known itself.
+   * @param hash the SHA-256 of a long name, if only the hash is known.
    */
   constructor(prefix: string, name: string, mailbox: string, hash?: string) {
     const root = `${prefix}\0${hash ?? sha256(name)}`;
@@ -44,7 +44,7 @@ export class LockKeys {
   }
 }
 
-/** Stands for a token where other processes can read it: with the token itself, they could release its lock. */
+/** Returns the id that stands for a token in the queue. With the token itself, a reader could release its lock. */
 export function idOf(token: string): string {
   return sha256(token).slice(0, 32);
 }
@@ -58,7 +58,7 @@ export function isReservation(value: string): boolean {
   return value.startsWith(reservationMark);
 }
 
-/** The id of the token that has a place, by the key of that. */
+/** Extracts the id of the waiting token from the key of its place. */
 export function idAt(place: string): string {
   const key = Buffer.from(place, 'base64').toString();
   return key.slice(key.lastIndexOf('.') + 1);

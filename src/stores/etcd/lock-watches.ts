@@ -13,14 +13,14 @@ import type { Reservations } from './reservations.js';
 import { type Change, WatchStream } from './stream.js';
 
 /**
- * When a lock has come free without a reservation, each waiting process asks this many milliseconds after the one before
- * it. Shorter than the `stagger` of `queue-policy.ts`, since here the lock is certainly free.
+ * When a lock has come free without a reservation, each waiting process asks this many milliseconds after the one
+ * before it. Shorter than the `stagger` of `queue-policy.ts`, since here the lock is certainly free.
  */
 const freeLockStagger = 100;
 
 interface Place {
   readonly token: string;
-  /** How many places are before it, as far as the store knows. */
+  /** How many places are before this place in the queue, as far as the store knows. */
   ahead: number;
 }
 
@@ -36,7 +36,7 @@ export class LockWatches {
   readonly #gateway: Gateway;
   readonly #reservations: Reservations;
   readonly #timeout: number;
-  /** By the key of the lock, like `#watches`. */
+  /** The callers to wake, by the key of the lock. */
   readonly #watchers = new Watchers();
   readonly #watches = new Map<string, LockWatch>();
 
@@ -61,7 +61,7 @@ export class LockWatches {
     return this.#watches.get(lock)?.stream.isUp === true;
   }
 
-  /** Call it before the token gets its place: from then on, changes of the place wake the caller. */
+  /** Lets changes of the token's place wake its caller. Call this before the place is written to etcd. */
   addPlace({ lock }: LockKeys, id: string, token: string, ahead: number): void {
     this.#watches.get(lock)?.places.set(id, { token, ahead });
   }
@@ -107,17 +107,19 @@ export class LockWatches {
       watch.reserved.set(id, pair.modRevision);
       this.#watchers.wake(lock, { token });
     } else if (pair.value !== '') {
-      // The release has reserved the lock for a place before this one, and written here when to ask, if that is dead.
+      // A release has reserved the lock for a waiter further ahead, which may be dead. So the release has written into
+      // this place after how many milliseconds to ask.
       const after = Number(pair.value);
       place.ahead = alarms.indexOf(after);
+      // Starts counting the reservation's time, so that it has expired when the caller asks.
       this.#reservations.timeLeft({ key: lock, modRevision: pair.modRevision });
       this.#watchers.wake(lock, { token, after });
     }
   }
 
   /**
-   * The lock has come free without a reservation: at its release the queue was empty, or its lease has expired. The first
-   * in the queue asks now, and the others follow one after another, in case those before them are dead.
+   * The lock has come free without a reservation: at its release the queue was empty, or its lease has expired. The
+   * first in the queue asks now, and the others follow one after another, in case those before them are dead.
    */
   #wakeInOrder(lock: string, { places }: LockWatch): void {
     if (places.size === 0) this.#watchers.wake(lock);

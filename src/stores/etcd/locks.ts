@@ -23,12 +23,12 @@ export interface Access {
   readonly reservations: Reservations;
 }
 
-/** The token has the lock, or `held` is the key of the lock as another token has it. */
+/** The result of `take`: the fence of the grant, or the lock's key and value if another token has the lock. */
 export type Taken = { readonly fence: number } | { readonly held: Pair };
 
 export class Locks {
   readonly #access: Access;
-  /** The last extension to a new lease that may still take effect, by the lock and the token. */
+  /** By lock and token: the last extension that moves the lock to a new etcd lease, while it may still take effect. */
   readonly #moving = new Map<string, object>();
 
   constructor(access: Access) {
@@ -93,7 +93,7 @@ export class Locks {
     const holder = `${keys.lock} ${token}`;
     const move = {};
     for (let round = 0; round < maxRounds; round++) {
-      // Asked before the read, which may miss an extension that ends meanwhile.
+      // Checked before the read: an earlier extension may end during the read, which then misses its change.
       const isMoving = this.#moving.has(holder);
       const does = [operation.read(keys.lock), ...(owner ? [operation.read(keys.owner)] : [])];
       const [[held] = [], [storedOwner] = []] = (await transact(gateway, { does }, 'repeatable'))
@@ -124,7 +124,7 @@ export class Locks {
     throw new BusyError('the lock changed each time it was extended');
   }
 
-  /** In the background. If it fails, the next renewal writes the owner. */
+  /** Writes the owner in the background, unless it equals `stored`. If that fails, the next renewal writes it. */
   #writeOwner(keys: LockKeys, owner: string | undefined, lease: string, stored?: string): void {
     if (!owner || owner === stored) return;
     const does = [operation.put(keys.owner, owner, lease)];
@@ -132,8 +132,8 @@ export class Locks {
   }
 
   /**
-   * Releases the lock, and reserves it for the first in the queue, if there is one. Removes the token's own place, and a
-   * reservation for it, even if the token does not hold the lock.
+   * Releases the lock, and reserves it for the first in the queue, if there is one. Removes the token's own place, and
+   * a reservation for it, even if the token does not hold the lock.
    *
    * The transaction requires that the places which were read still exist. That is enough to know the first, since new
    * places are only added at the end.
@@ -164,7 +164,7 @@ export class Locks {
   }
 
   /**
-   * Reserves the lock for a token of this process, which asks right behind. Resolves to false if nothing has changed.
+   * Reserves the lock for the heir, whose request follows at once. Resolves to false if nothing has changed.
    *
    * The reservation gets a short lease. With the lease of the holder, it would refuse the first attempt of every other
    * process for a whole ttl if this process died now.
@@ -187,7 +187,7 @@ export class Locks {
     }
   }
 
-  /** Reads the first place, and those behind it that ask in case the first is dead. */
+  /** Reads the first place, and the places of the backup waiters, which ask in case the first process is dead. */
   async #readQueue(keys: LockKeys): Promise<readonly Pair[]> {
     const does = [operation.first(keys.queue, 1 + alarms.length)];
     const { results } = await transact(this.#access.gateway, { does }, 'repeatable');
@@ -198,8 +198,8 @@ export class Locks {
    * Reserves the lock for the first place, or deletes its key if the queue is empty. If the transaction fails, it
    * removes the token's place, and reads the lock and the queue.
    *
-   * A reservation has a lease of its own. If the first process is dead, that soon expires, and etcd wakes the others. The
-   * lease of a place may last for minutes.
+   * A reservation gets a short lease of its own, since the lease of a place may last for minutes. If the first process
+   * is dead, the reservation soon expires, and etcd wakes the others.
    *
    * @param isUnchanged the condition for the key of the lock.
    * @param queue the first places, as they were last read. Empty: the transaction requires that the queue is empty.
@@ -237,7 +237,7 @@ export class Locks {
       if (!next || !isExpiredLease(error)) throw error;
       outcome = { ...(await transact(gateway, { does: otherwise })), succeeded: false };
     }
-    // The lease of the lock, or of the token's place.
+    // The first result is the lock's old value after a success, and the token's removed place after a failure.
     leases.revoke(outcome.results[0]?.[0]?.lease);
     leases.revoke(outcome.succeeded && next ? next.lease : lease);
     return outcome;

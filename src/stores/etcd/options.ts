@@ -6,7 +6,7 @@ import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
 import type { Credentials } from './login.js';
 import type { EtcdTls } from './transport.js';
 
-/** `prefix` must be well-formed. */
+/** The options of an `EtcdStore`. `prefix` must be well-formed Unicode, without lone surrogates. */
 export interface EtcdStoreOptions extends KeyedStoreOptions {
   /** The user, if etcd requires authentication. Needs `password`. */
   user?: string | undefined;
@@ -60,7 +60,7 @@ function originOf(endpoint: unknown): string {
     href,
   } = URL.canParse(`${endpoint}`) ? new URL(`${endpoint}`) : ({} as Partial<URL>);
   if (/^https?:$/.test(protocol) && href === `${origin}/`) return origin;
-  // With a user, it may contain a password.
+  // A URL with a user may contain a password, so the message does not show it.
   const given = `${endpoint}`.includes('@') ? 'one with a user' : shown(endpoint);
   throw new TypeError(
     `An endpoint of ${store} must be a URL such as http://127.0.0.1:2379, not ${given}`,

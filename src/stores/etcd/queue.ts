@@ -11,7 +11,7 @@ import { compare, operation, transact } from './transactions.js';
 /** How often at most a request starts over because the lock or its place has changed meanwhile. */
 const maxRounds = 20;
 
-/** A refusal, or the token may take the lock if that was last changed at `revision`. */
+/** A refusal, or permission to take the lock, provided that its key was last changed at `revision`. */
 export type JoinResult = Extract<Attempt, { granted: false }> | { readonly revision: number };
 
 export class Queue {
@@ -61,7 +61,7 @@ export class Queue {
     return { granted: false, placeFor, ...(ahead === 0 && { retryAfter }) };
   }
 
-  /** Resolves to false if the lock has come free, or the place already exists. */
+  /** Adds the token's place. Resolves to false if the lock has come free, or the place already exists. */
   #add({ keys, token }: Claim, placeFor: number): Promise<boolean> {
     const { gateway, leases } = this.#access;
     const place = keys.place(token);

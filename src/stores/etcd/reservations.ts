@@ -6,14 +6,16 @@ import { clock } from '../../base/clock.js';
 import { reservationTtl } from '../shared/queue-policy.js';
 import type { Pair } from './answers.js';
 
-/** The limit of remembered reservations. Nothing else removes those of locks that are no longer used. */
+/** How many reservations the store remembers. Without this limit, the entries of unused locks would stay forever. */
 const maxRemembered = 1_000;
 
 export class Reservations {
-  /** By the key of the lock: the revision of the reservation, and when this store first saw it, by the monotonic clock. */
+  /**
+   * By the key of the lock: the revision of the reservation, and when this store first saw it, by the monotonic clock.
+   */
   readonly #seen = new Map<string, { readonly revision: number; readonly since: number }>();
 
-  /** For how many more milliseconds the reservation keeps other tokens out. */
+  /** Returns for how many more milliseconds a reservation keeps other tokens out. The first call starts its time. */
   timeLeft({ key, modRevision }: Pick<Pair, 'key' | 'modRevision'>): number {
     const known = this.#seen.get(key);
     const now = clock.monotonic();

@@ -56,7 +56,7 @@ export interface Transaction {
   readonly when?: readonly Json[];
   /** The operations if all conditions hold. */
   readonly does: readonly Json[];
-  /** The operations if not. Default: none. */
+  /** The operations if a condition does not hold. Default: none. */
   readonly otherwise?: readonly Json[];
 }
 

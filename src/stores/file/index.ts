@@ -28,12 +28,12 @@ export interface FileStoreOptions extends StoreOptions {}
  * rename succeeds, however late the others come. So each change is a compare-and-swap. A crash leaves either the old
  * state or the new one, and nothing needs repair.
  *
- * If the lock has an owner or several holders, or processes wait for it, two more kinds of files are in the directory: a record of
- * the holders and the queue, and a wake file for each waiting process.
+ * If the lock has an owner or several holders, or processes wait for it, two more kinds of files are in the directory:
+ * a record of the holders and the queue, and a wake file for each waiting process.
  *
  * States have a number that grows with each change, from a random start. So no state ever recurs, whatever the clock
  * does, and a lock that nobody has held for a day can be deleted together with its fence. The next fence is the time of
- * its grant, in microseconds: it is larger, unless the wall clock was set back by more than a day. See `sweep.ts`.
+ * its grant, in microseconds: it is larger, unless the wall clock was set back by more than a day.
  *
  * The file system must be local. The store creates the directory on first use, with access for its owner only.
  */
@@ -43,7 +43,7 @@ export class FileStore implements LockStore {
   readonly ownerLabel: string | boolean;
   /** Keeps the time at which a lease expires, in milliseconds since the epoch, an exact number. */
   readonly maxTtl = 2 ** 52;
-  /** They wait for the same few threads of Node.js as renewals do. */
+  /** Attempts are limited because they compete with renewals for the few file system threads of Node.js. */
   readonly maxAttemptsInFlight: number = 128;
   readonly sharesRefusals: boolean = true;
   readonly #states: States;
@@ -109,7 +109,7 @@ export class FileStore implements LockStore {
     return disposable(() => wakeFile.close());
   }
 
-  /** Waits briefly for the removal of some unused locks. A short command would otherwise exit before it has listed them. */
+  /** Waits briefly for the first batch of a sweep. A short command would otherwise exit before it deletes any lock. */
   async settled(): Promise<void> {
     await this.#firstBatch;
   }

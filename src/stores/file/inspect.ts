@@ -9,11 +9,11 @@ import { findLock } from './snapshot.js';
 import { directoryName, isDirectoryName, parseState, stateName, wallTime } from './state.js';
 import { States } from './state-directory.js';
 
-/** A listing that runs during a rename may miss the state. */
+/** How often a lock's directory is listed at most. A listing that runs during a rename may miss the state. */
 const maxListings = 20;
 
 export function inspectFiles(directory: string): Inspector {
-  /** Unlike the store, it removes no leftovers, and also reads the directory of another user. */
+  /** Reads a lock. Unlike the store, this function removes no leftovers, and accepts the directory of another user. */
   async function read(folder: string): Promise<ListedLock | undefined> {
     const path = join(directory, folder);
     for (let round = 0; round < maxListings; round++) {

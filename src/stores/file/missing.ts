@@ -16,7 +16,7 @@ export async function exists(file: string): Promise<boolean> {
   return (await unlessMissing(access(file).then(() => true))) ?? false;
 }
 
-/** Deletes files of a directory. The sweep deletes what this cannot. */
+/** Deletes files of a directory, and ignores failures. A later sweep deletes the files that remain. */
 export async function removeFiles(directory: string, files: readonly string[]): Promise<void> {
   await Promise.allSettled(files.map((file) => rm(join(directory, file), { force: true })));
 }

@@ -1,9 +1,10 @@
 /**
  * Reads and writes the holders and the queue of a lock.
  *
- * The state is a file name. It has room for the token of one holder. For anything more, also its owner, the store writes a second file,
- * the record, and the state contains the name of the record in place of the token. A record counts only once a state
- * names it, so it is written first. It never changes: each change of the lock writes a new one.
+ * The state is a file name, which has room for the token of one holder. For an owner, shared holders, a reservation or
+ * a queue, the store writes a second file, the record. The state then contains the name of the record instead of a
+ * token. A record counts only once a state names it, so it is written first. It never changes: each change of the lock
+ * writes a new record.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -23,7 +24,7 @@ export function isOutdated(file: string, { generation }: State): boolean {
   return Number(recordName.exec(file)?.[1] ?? Infinity) < generation;
 }
 
-/** Resolves to undefined if the lock has changed to another state. */
+/** Reads the holders and the queue of a state. Resolves to undefined if a change of the lock has deleted its record. */
 export async function readLock(path: string, state: State): Promise<QueuedLock | undefined> {
   const { token, fence, end } = state;
   if (!token) return new QueuedLock();
@@ -51,7 +52,7 @@ async function readRecord(file: string): Promise<QueuedLock | undefined> {
 /**
  * Writes a record for the lock, if it needs one.
  *
- * @param generation of the state that will name the record.
+ * @param generation the generation of the state that will name the record.
  * @returns the `token` of that state, or undefined if the directory of the lock was deleted.
  */
 export async function writeLock(
@@ -69,7 +70,8 @@ export async function writeLock(
     return await unlessMissing(written.then(() => name));
   } catch (error) {
     await removeFiles(path, [name]);
-    // On a full disk, waiting processes lose their places and the owner is not recorded, but a single holder keeps the lock.
+    // On a full disk, waiting processes lose their places and the owner is not recorded, but a single holder keeps the
+    // lock.
     lock.dissolveQueue();
     const tokenAlone = tokenFor(lock);
     if (tokenAlone === undefined) throw error;

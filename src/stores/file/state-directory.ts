@@ -13,7 +13,7 @@ import {
 } from './state.js';
 import { isWakeFile } from './wake-files.js';
 
-/** A listing that runs during a rename may miss the state. If so many listings in a row have none, there is none. */
+/** After this many listings without a state, the directory has none. A listing during a rename may miss the state. */
 const maxMissed = 500;
 
 /** The contents of a lock's directory. */
@@ -24,7 +24,7 @@ export interface Listing {
 
 export class States {
   readonly directory: string;
-  /** Whether the directory has passed the checks of `#exists`. */
+  /** Whether the directory is known to belong to this user, and not to be a link. */
   #isTrusted = false;
 
   constructor(directory: string) {
@@ -66,7 +66,7 @@ export class States {
       await mkdir(aside, { mode: 0o700 });
       const state = join(aside, stateName(firstState()));
       await writeFile(state, '', { mode: 0o600 });
-      // For `dlock --status`. A full disk may have no room for it.
+      // The directory has only a hash, so the file keeps the name for `dlock --status`, unless the disk is full.
       if (directoryName(name) !== name)
         await writeFile(state, name.slice(0, 1_000)).catch(() => {});
       await rename(aside, this.pathOf(name));

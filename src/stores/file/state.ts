@@ -22,8 +22,8 @@ export function wallTime(): number {
 }
 
 /**
- * The state of a new directory. The lock is free, so it does no harm if the process stalls before it has put the
- * directory in place.
+ * The state of a new directory. The lock is free, so it does no harm if the process stalls before it has given the
+ * directory its final name.
  *
  * `randomBytes` keeps no cache of random numbers, unlike `randomInt`. Two processes from the same startup snapshot
  * would share such a cache.
@@ -63,7 +63,7 @@ export function newAsideName(): string {
   return `.${newId()}`;
 }
 
-/** Has no cache either. */
+/** Returns a random id. It bypasses the entropy cache, which processes from the same startup snapshot would share. */
 export function newId(): string {
   return randomUUID({ disableEntropyCache: true });
 }

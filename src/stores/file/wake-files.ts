@@ -23,8 +23,8 @@ export function isWakeFile(file: string): boolean {
 }
 
 /**
- * Wakes the processes that the calls are for. To wake a process now, its file is deleted. To wake it later, the file
- * gets that time as its modification time. If both happen, the deletion wins.
+ * Sends the wake-ups in `calls`. To wake a process at once, its file is deleted. To wake it later, the file gets that
+ * time as its modification time. If both happen, the deletion wins.
  *
  * @param wakeFiles the wake files in the directory of the lock.
  */

@@ -12,7 +12,7 @@ export interface LockDocument {
   readonly ends: Date;
   /** The token that holds the lock exclusively. Then `holders` is absent. */
   readonly token?: string;
-  /** The owner of `token`: see `owner.ts`. */
+  /** Who the exclusive holder is, for `dlock --status`: a text made by `ownerRecord`. */
   readonly owner?: string;
   /** The holders of a shared lock, and reservations. The times are in milliseconds since 1970. */
   readonly holders?: readonly Entry<Holder>[];
@@ -31,7 +31,7 @@ export const ensureWatched = [...ensure, { $set: { queue: { $ifNull: ['$queue', 
 /**
  * Gives the lock to a token if nobody holds it or waits for it.
  *
- * @param isWatched whether to mark the lock as watched otherwise: each release removes the mark.
+ * @param isWatched whether to mark the lock as watched if it is not free. A release may have removed the mark.
  */
 export function takeIfFree(token: string, ttl: number, isWatched: boolean): object[] {
   // A missing field is less than any value.
@@ -51,7 +51,7 @@ export function heldFor(token: string, ttl: number): object {
   return { token: { $literal: token }, ends: { $add: ['$$NOW', ttl] } };
 }
 
-/** Frees a lock. This is no pipeline, which would be slower. */
+/** Frees a lock. It is a plain update, since a pipeline would be slower. */
 export const free = { $unset: { token: '', owner: '' }, $currentDate: { ends: true } };
 
 /** A filter for the document as it was read. In a filter, null also matches a missing field. */
@@ -87,7 +87,7 @@ export function placeUpdate(
   return [{ ...filter, 'queue.token': token }, { $set: { 'queue.$[own]': place, calls } }, own];
 }
 
-/** Reads the state of a lock. */
+/** Converts a document to the state of its lock. */
 export function lockIn({
   token,
   owner,
@@ -106,7 +106,7 @@ function pairsOf<T>(entries: readonly Entry<T>[]): [string, T][] {
   return entries.map(({ token, ...rest }) => [token, rest as T]);
 }
 
-/** Writes the state of a lock. */
+/** Converts the state of a lock to its document. */
 export function documentOf(
   _id: string,
   { holders, queue, calls }: QueuedLock,

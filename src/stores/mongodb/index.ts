@@ -70,7 +70,7 @@ export class MongoStore implements LockStore {
     this.#locks = new CasLocks(timeout, this.#find.bind(this), () => this.#wakeUps.mailbox);
   }
 
-  /** Half of the client's pool. */
+  /** Attempts may use half of the client's pool, so that renewals and releases find a connection. */
   get maxAttemptsInFlight(): number {
     return Math.max(1, Math.floor((this.#requests.poolSize - 1) / 2));
   }

@@ -1,4 +1,6 @@
-/** Sends the requests of a MongoStore, with options that override those of the client, the database and the collection. */
+/**
+ * Sends the requests of a MongoStore, with options that override those of the client, the database and the collection.
+ */
 
 import { reasonOf } from '../../base/errors.js';
 import { warnOnce } from '../../base/warnings.js';
@@ -11,7 +13,7 @@ import type { Stream } from './stream.js';
 const plainValues = { promoteValues: true, promoteLongs: true, useBigInt64: false, raw: false };
 const reading = { ...plainValues, readPreference: 'primary' };
 
-/** A grant must survive a failover. */
+/** The options of a write. It waits for a majority, since a grant must survive a failover. */
 const writing = { ...reading, ignoreUndefined: true, writeConcern: { w: 'majority' } };
 
 /** The server opens a change stream only with this read concern. */
@@ -67,7 +69,10 @@ export class Requests {
     this.#timeout = timeout;
   }
 
-  /** See `LockStore.obstacle`. mongoose buffers requests until its connection is open, and mongodb until it has a primary. */
+  /**
+   * Why requests get no answer, if the client is holding them back. mongoose does that until its connection is open,
+   * and mongodb until it has a primary.
+   */
   get obstacle(): string | undefined {
     const { conn } = this.#collection;
     if (conn && conn.readyState !== 1) {
@@ -79,7 +84,7 @@ export class Requests {
     return `the client is not connected to a primary${error ? `: ${reasonOf(error)}` : ''}`;
   }
 
-  /** How many connections the client may open to the primary. 0 means no limit; the default is used then. */
+  /** How many connections the client may open to the primary. A pool without a limit counts as the default of 100. */
   get poolSize(): number {
     return this.#database?.client?.options?.maxPoolSize || 100;
   }
@@ -148,7 +153,10 @@ export class Requests {
     return this.#isSharded;
   }
 
-  /** `maxTimeMS` ends the server's wait for a majority. The signal ends the client's wait for a connection or an answer. */
+  /**
+   * Sends a write within the store's timeout. `maxTimeMS` ends the server's wait for a majority. The signal ends the
+   * client's wait for a connection or an answer.
+   */
   #write(send: (options: object) => Promise<unknown>): Promise<unknown> {
     const maxTimeMS = Math.min(Math.ceil(this.#timeout), 2 ** 31 - 1);
     return abortAfter(this.#timeout, (signal) =>

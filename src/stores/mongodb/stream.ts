@@ -1,4 +1,6 @@
-/** Wakes waiting processes through a change stream. Each store has one, for the wake-ups to itself and to all stores. */
+/**
+ * Wakes waiting processes through a change stream. Each store has one, for the wake-ups to itself and to all stores.
+ */
 import { randomBytes } from 'node:crypto';
 import { idlePause } from '../../base/clock.js';
 import { outsideCallers } from '../../base/context.js';
@@ -25,7 +27,7 @@ export class WakeUpStream {
   readonly #open: (pipeline: object[]) => Stream;
   readonly #timeout: number;
   readonly #mailbox = randomBytes(12).toString('hex');
-  /** By the id of the lock's document. */
+  /** The callers to wake, by the id of the lock's document. */
   readonly #watchers = new Watchers();
   #stream: Stream | undefined;
   #opened: Promise<void> | undefined;
@@ -79,7 +81,7 @@ export class WakeUpStream {
     const opened = new Promise<void>((resolve) => stream.once?.('resumeTokenChanged', resolve));
     const first = stream.tryNext();
     await Promise.race([opened, first]);
-    // Otherwise it was closed meanwhile, and another one may be open.
+    // This stream may have been closed during the wait, and another stream may have replaced it.
     if (this.#stream === stream) {
       this.#isOpen = true;
       this.#pauses = newPauses();

@@ -19,8 +19,8 @@ import type { VoteRequest } from './votes.js';
 const maxRounds = 5;
 
 /**
- * Granted as soon as a majority has granted. Refused as soon as so many have refused that no majority is left; whatever
- * the others have granted is then released.
+ * Grants the lock as soon as a majority of the members has granted it. Refuses it as soon as so many have refused that
+ * no majority is left, and then releases the votes of the other members.
  *
  * Several callers that ask at the same moment may each get some votes, and none a majority. Without another round, all
  * would be refused, though nobody holds the lock. So a caller that got some votes releases them, pauses for a random
@@ -96,7 +96,7 @@ async function awaitRest(
   await poll.until(isOver, answerTime);
 }
 
-/** Its `retryAfter` is when enough of the members that refused will be free again for a majority. */
+/** Combines the members' refusals. `retryAfter` is the time until enough members will be free for a majority. */
 function refusal(answers: readonly Attempt[], majority: number): Attempt {
   const refusals = answers.flatMap((answer) => (answer.granted ? [] : [answer]));
   const missing = majority - (answers.length - refusals.length);

@@ -17,7 +17,7 @@ export class Backlog {
   #unanswered = 0;
   /** Since when requests have been waiting without any answer, by the monotonic clock. */
   #silentSince = 0;
-  /** When the next single request may pass. */
+  /** When a single request may next be sent despite a full backlog, by the monotonic clock. */
   #nextProbe = 0;
 
   constructor(timeout: number) {

@@ -17,7 +17,9 @@ import { acquireMajority } from './acquire.js';
 import { Member } from './member.js';
 import { Poll } from './poll.js';
 
-/** The options of a {@link QuorumStore}. Its members keep their own times. The default `owner` is that of the first. */
+/**
+ * The options of a {@link QuorumStore}. Its members keep their own times. By default, `owner` is the first member's.
+ */
 export interface QuorumStoreOptions extends StoreOptions {}
 
 /**
@@ -49,7 +51,7 @@ export class QuorumStore implements LockStore {
   readonly ownerLabel: string | boolean;
   /** True if all members are ordered. */
   readonly ordered: boolean;
-  /** True if all members do. */
+  /** True if all members let callers that try a lock at the same time share one request. */
   readonly sharesRefusals: boolean;
   /** The smallest `maxTtl` of the members. */
   readonly maxTtl?: number;
@@ -58,7 +60,10 @@ export class QuorumStore implements LockStore {
    * three members (AB, BC, AC), and no member would see more than two.
    */
   readonly limits = 'unlimited';
-  /** Present if all members have it. Any two majorities share a member, which keeps out readers or writers. */
+  /**
+   * Present if all members support shared locks. Any two majorities have a member in common, and that member never
+   * grants a shared and an exclusive lease at once.
+   */
   readonly acquireShared?: NonNullable<LockStore['acquireShared']>;
   /** @internal */
   readonly dlockCounter: ConnectionHints;
@@ -89,7 +94,7 @@ export class QuorumStore implements LockStore {
     this.#majority = Math.floor(stores.length / 2) + 1;
   }
 
-  /** The smallest of the members. */
+  /** The smallest `maxAttemptsInFlight` of the members. */
   get maxAttemptsInFlight(): number {
     return Math.min(...this.#stores.map((store) => store.maxAttemptsInFlight ?? Infinity));
   }
@@ -113,9 +118,9 @@ export class QuorumStore implements LockStore {
   }
 
   /**
-   * True or false as soon as a majority says so. Members that say no, now or later, are then asked in the background to
-   * take the lock again. So a member that was down, or restarted empty, gets its vote back, and the next one may go
-   * down.
+   * Resolves to true as soon as a majority has extended the lease, and to false as soon as refusals rule that out.
+   * After a success, members that refuse, even late, are asked in the background to take the lock again. So a member
+   * that was down, or restarted empty, gets its vote back, and another member may go down.
    *
    * Even so, two leases are never valid at the same time. A member takes the lock only if nobody holds it there, and
    * its vote counts only once it says yes to a later extension. So each valid lease still has a majority, and any two
@@ -156,7 +161,7 @@ export class QuorumStore implements LockStore {
     poll.ask(this.#members, (member) => member.release(name, token, this.#memberTimeLimit));
     const start = clock.monotonic();
     await poll.until(() => poll.isWon || poll.isLost || poll.isFailed);
-    // The others get as long again, so that the lock is usually free at every member when this resolves.
+    // Wait as long again for the slower members, so that the lock is usually free at all of them on return.
     await poll.until(() => false, clock.monotonic() - start + 1);
     return verdict(poll);
   }

@@ -16,7 +16,7 @@ const answerTime = 3_000;
 /** How many locks a list reads at once. An SQL store has two connections, and must answer for all of them in time. */
 const readsAtOnce = 16;
 
-/** @param members each rejects if it cannot connect. */
+/** @param members the inspector of each store, which rejects if it cannot connect. */
 export function inspectQuorum(members: readonly Promise<Inspector>[]): Inspector {
   const majority = Math.floor(members.length / 2) + 1;
   const notes = new Set<string>();
@@ -25,7 +25,7 @@ export function inspectQuorum(members: readonly Promise<Inspector>[]): Inspector
   const inspectors = new Map(members.entries());
   void Promise.allSettled(members); // a failure is reported with the first request
 
-  /** Resolves to the answers of a majority at least. */
+  /** Asks all members that have not failed. Rejects unless a majority answers. */
   async function ask<T>(request: (member: Inspector) => Promise<T>): Promise<T[]> {
     const answers: T[] = [];
     const asked = [...inspectors].map(async ([index, opened]) => {
@@ -114,7 +114,7 @@ export function inspectQuorum(members: readonly Promise<Inspector>[]): Inspector
       }
     },
     async replace(name, holder, token) {
-      // No member that has answered counts the holder any more, and they are a majority.
+      // One replacement is enough: a majority has answered, and the holder no longer has the lock at any of them.
       return (await ask((member) => member.replace(name, holder, token))).includes(true);
     },
   };
@@ -128,12 +128,12 @@ function takenNames(page: readonly LockStatus[], start: string, lacks: Set<strin
   return taken.filter(({ isNameInexact }) => !isNameInexact).map(({ name }) => name);
 }
 
-/** A list of locks leaves out the periods that are done, so it lacks nothing without their names. */
+/** Whether a lock with an unknown name could belong in the list. Without a prefix, finished periods are left out. */
 function mayBeListed({ holders }: LockStatus, start: string): boolean {
   return start !== '' || holders.some(({ token }) => token !== doneToken);
 }
 
-/** @param votes of one token. */
+/** Combines what several members report about the same token into one holder. */
 function holderWith(votes: readonly Holder[]): Holder {
   const longest = (field: 'heldFor' | 'expiresIn') => {
     const times = votes.flatMap((vote) => vote[field] ?? []);

@@ -9,12 +9,12 @@ import { BusyError } from '../shared/busy.js';
 import { CheckedStore } from './checked-store.js';
 import { type Vote, type VoteRequest, Votes } from './votes.js';
 
-/** Its methods reject after `timeLimit` milliseconds, or after the store's own `timeout` if that is shorter. */
+/** A store in a quorum. A request rejects after `timeLimit` milliseconds, or the store's own `timeout` if shorter. */
 export class Member {
   readonly #store: CheckedStore;
   readonly #timeout: number;
   readonly #votes: Votes;
-  /** Until then no background release is sent, by the monotonic clock. */
+  /** The time before which no background release is sent, by the monotonic clock. */
   #quietUntil = 0;
 
   constructor(store: LockStore) {
@@ -35,9 +35,9 @@ export class Member {
   }
 
   /**
-   * For an acquire of the quorum that has failed. The core expects it to take effect within `timeout` or never, and in
-   * an outage may send no release at all. So if this member's request ends later, the member releases the lock itself,
-   * unless the caller has asked again.
+   * Cleans up after the quorum's acquire has failed. The core expects a failed acquire to take effect within `timeout`
+   * or never, and in an outage may send no release at all. So if this member's request ends later, the member gives the
+   * lock back itself, unless the caller has asked again.
    */
   async abandon({ name, token }: VoteRequest, timeout: number): Promise<void> {
     const vote = this.#votes.find(name, token);
@@ -50,8 +50,9 @@ export class Member {
   }
 
   /**
-   * Also rejects if the member has extended the lease, but may still carry out an earlier extension that would shorten
-   * it again. That happens after a majority has answered the earlier extension, and this member has not.
+   * Extends the lease at this member. Rejects despite a success if an earlier extension may still shorten the lease.
+   * For example, a majority confirms an extension to 1 second, while the request to this member is delayed. If that
+   * request arrives after the next extension, to 60 seconds, the vote lasts for only 1 second.
    */
   async extend(request: VoteRequest, timeLimit: number, owner?: LeaseOwner): Promise<boolean> {
     const { ttl } = request;
@@ -68,9 +69,9 @@ export class Member {
    * grants it until `end` at most. If the token has been released in the meantime, nothing happens; a later release
    * undoes this acquire like any other.
    *
-   * An extension may overtake this acquire, and let the lease expire earlier. It is then sent again, but only while a
-   * request can be late: after that, the lease may have been handed over, and its new holder may have extended it. For
-   * the same reason nothing is released here. What remains at this member expires at `end`.
+   * An extension may overtake this acquire, and let the lease expire earlier. The extension is then sent again, but
+   * only while a request can be late: after that, the lease may have been handed over, and its new holder may have
+   * extended it. For the same reason nothing is released here. What remains at this member expires at `end`.
    */
   async renew(name: string, token: string, end: number): Promise<void> {
     const vote = this.#votes.find(name, token);
@@ -96,7 +97,7 @@ export class Member {
     return answer;
   }
 
-  /** Releases what the member holds for the token, or may still grant to it. A no-op if that is certainly nothing. */
+  /** Releases a vote that the member has granted to the token, or may still grant. Otherwise it sends nothing. */
   async undoAcquire(name: string, token: string, timeLimit: number): Promise<void> {
     if (this.#votes.find(name, token)) await this.release(name, token, timeLimit);
   }
@@ -115,7 +116,7 @@ export class Member {
     const request = this.#store.acquire(vote, ttl);
     vote.acquires.add(request);
     const answer = await request;
-    // Most votes are refusals. Do not keep them, except that of a lease whose earlier extension may still arrive.
+    // Most answers are refusals. Forget a refused vote, unless an earlier request for it may still arrive.
     const isSettled = vote.acquires.isAnswered && vote.extensions.areOver && !vote.givenBack;
     if (!answer.granted && isSettled) this.#votes.delete(vote);
     return answer;
@@ -134,8 +135,8 @@ export class Member {
   }
 
   /**
-   * Repeats the release until it is certain. All background releases of a member take turns, so that a member in
-   * trouble gets few requests: one at a time, and after a failure none until half of the next pause is over.
+   * Repeats the release until the vote is certainly gone. A member in trouble should get few requests, so its
+   * background releases are sent one at a time, and after a failure none is sent for half of the next pause.
    */
   async #giveBack(vote: Vote): Promise<void> {
     const { acquires, ttl } = vote;
@@ -150,7 +151,7 @@ export class Member {
     this.#votes.delete(vote);
   }
 
-  /** The timer does not keep the process alive. The core has one that does. */
+  /** Limits the wait for an answer. This timer does not keep the process alive, since the core's own timer does. */
   #within<T>(timeLimit: number, answer: Promise<T>): Promise<T> {
     return within(Math.min(timeLimit, this.#timeout), 'no answer', answer, 'idle');
   }

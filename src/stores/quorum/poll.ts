@@ -5,7 +5,7 @@ import { reasonOf } from '../../base/errors.js';
 export class Poll<Voter, Answer> {
   readonly #majority: number;
   readonly #isYes: (answer: Answer) => boolean;
-  /** Undefined while the answer is pending. */
+  /** The answer or failure of each voter; undefined while it is pending. */
   readonly #results = new Map<Voter, PromiseSettledResult<Answer> | undefined>();
   #onResult = () => {};
 

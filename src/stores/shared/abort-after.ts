@@ -1,7 +1,9 @@
 /** Ends requests that get no answer. Otherwise they would occupy the connections of the application's client. */
 import { TimeLimit } from '../../base/time-limit.js';
 
-/** Calls `send` with a signal that aborts after `ms` milliseconds. The server may still carry out an aborted request. */
+/**
+ * Calls `send` with a signal that aborts after `ms` milliseconds. The server may still carry out an aborted request.
+ */
 export async function abortAfter<T>(
   ms: number,
   send: (signal: AbortSignal) => Promise<T>,

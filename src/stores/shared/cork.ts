@@ -1,7 +1,7 @@
 /** Sends the requests of the same tick in shared packets. */
 import { nextTick } from '../../base/next-tick.js';
 
-/** The part of a Node.js stream that this needs; see `writable.cork`. */
+/** The members of a writable stream of Node.js that `corkForNow` uses. */
 export interface Corkable {
   readonly writableCorked: number;
   readonly writableLength: number;
@@ -9,7 +9,7 @@ export interface Corkable {
   uncork(): void;
 }
 
-/** In bytes. Once so much is buffered, it is sent before the end of the tick, so that the server can start on it. */
+/** Once this many bytes are buffered, they are sent before the tick ends, so that the server can start on them. */
 const packetSize = 4_096;
 
 /**

@@ -9,7 +9,7 @@ import { sha256 } from './sha256.js';
 export const answerTime = 10_000;
 
 export interface Inspector {
-  /** Only reads. */
+  /** Reads a lock without changing anything in the store. */
   read(name: string): Promise<LockStatus>;
   /**
    * Reads, in pages, the locks whose names may begin with `start`. If that is empty, it leaves out the periods of
@@ -17,8 +17,8 @@ export interface Inspector {
    */
   list(start: string): AsyncIterable<readonly LockStatus[]>;
   /**
-   * Puts `token` in the place of a holder, with the same expiry and fence, in one atomic step. Resolves to false if that
-   * holder no longer has the lock.
+   * Replaces a holder's token with `token`, and keeps the expiry and the fence, in one atomic step. Resolves to false
+   * if that holder no longer has the lock.
    */
   replace(name: string, holder: Holder, token: string): Promise<boolean>;
   /**
@@ -26,7 +26,7 @@ export interface Inspector {
    * Only reads, and never waits for a row.
    */
   transactions?(name: string, period: string | undefined): Promise<Transaction[]>;
-  /** What the calls so far could not tell, and why. */
+  /** Messages for the operator about details that could not be read so far, and why. */
   readonly notes?: ReadonlySet<string>;
   /** Why the lists so far may lack locks. */
   readonly gaps?: ReadonlySet<string>;
@@ -50,9 +50,9 @@ export interface LockStatus {
   readonly waiting: number | undefined;
 }
 
-/** Times are in milliseconds. Undefined: the store cannot tell. */
+/** A holder of a lock. Times are in milliseconds. A field is undefined if the store cannot tell its value. */
 export interface Holder {
-  /** In MySQL, its SHA-256. */
+  /** The holder's token. MySQL has only the token's SHA-256. */
   readonly token: string;
   readonly isShared: boolean;
   readonly owner: string | undefined;
@@ -61,7 +61,7 @@ export interface Holder {
   readonly expiresIn: number | undefined;
 }
 
-/** The token in the place of a holder whose lease was broken. In a shared lock, it has a suffix. */
+/** The token with which `dlock --break` replaces the token of a holder. In a shared lock, it has a suffix. */
 export const brokenToken = 'broken';
 
 const lockValues = [
@@ -90,7 +90,7 @@ interface StoredHolder {
   readonly token: string;
   readonly isShared?: boolean;
   readonly expiresIn: number | undefined;
-  /** See `owner.ts`. */
+  /** The stored text that names the owner, as `ownerRecord` makes it. */
   readonly record?: unknown;
   readonly fence?: number | undefined;
   /** The time of the store, if its fence is the time of the grant in microseconds. */
@@ -105,7 +105,7 @@ export function holderOf(stored: StoredHolder): Holder {
   return { token, isShared, owner: owner?.label, fence, heldFor, expiresIn };
 }
 
-/** The same for a holder in every kind of store. */
+/** Returns the SHA-256 of a holder's token. It identifies the holder across stores, since MySQL keeps only the hash. */
 export function hashOf({ token }: Holder): string {
   return token.length === 64 ? token : sha256(token);
 }
@@ -122,7 +122,7 @@ export async function* pagesWithin<Page>(
   }
 }
 
-/** See `Inspector.list`. */
+/** Whether a lock belongs in the list for the prefix `start`. An empty prefix leaves out the periods of `once`. */
 export function isListed(name: string, start: string): boolean {
   return start ? name.startsWith(start) : !isPeriodLock(name);
 }

@@ -5,13 +5,13 @@
  */
 import type { LeaseOwner } from '../../store.js';
 
-/** @param token as the store keeps it. */
+/** Returns the text to store for an owner. `token` must be in the form in which the store keeps it. */
 export function ownerRecord(token: string, owner: LeaseOwner | undefined): string | undefined {
   if (!owner) return undefined;
   return `${token.slice(0, 8)} ${owner.since} ${encodeURIComponent(owner.label.toWellFormed())}`;
 }
 
-/** Undefined if the record belongs to another token, or is no record. */
+/** Parses the text of `ownerRecord`. Returns undefined if it is malformed, or belongs to another token. */
 export function readOwner(token: string, record: unknown): LeaseOwner | undefined {
   const [, id, since, label = ''] = /^(\S+) (\d+) (\S+)$/.exec(`${record}`) ?? [];
   if (id !== token.slice(0, 8)) return undefined;

@@ -7,17 +7,18 @@
 export const reservationTtl = 1_000;
 
 /**
- * The process for which the lock is reserved may be dead. So two processes behind it ask after these times, when the reservation
- * has expired. One is the next in the queue. The other is further back, since neighbours may have died together: the
- * last in the queue, but at most `backupWaiterOffset` places behind the next.
+ * When two backup waiters ask for a lock that was reserved for another process, in case that process is dead. The
+ * reservation has expired by then. The first backup is the next in the queue. The second is further back, since
+ * neighbours may have died together.
  */
 export const alarms = [reservationTtl + 50, 2 * reservationTtl + 50] as const;
+/** The second backup waiter is the last in the queue, but at most this many places behind the first backup. */
 export const backupWaiterOffset = 15;
 
 /** When a lease expires without a release, each process in the queue asks so much later than the one before it. */
 export const stagger = 500;
 
-/** From this rank on, all places are kept for the same time: see `keptFor`. */
+/** However far back a place is, `keptFor` multiplies the waiter's patience by this number at most. */
 export const maxRankFactor = 60;
 
 /**
@@ -31,9 +32,9 @@ export function keptFor(patience: number, ahead: number): number {
 }
 
 /**
- * Returns when to ask again for a lock whose lease or reservation expires in `life` milliseconds. The first in the queue
- * asks at that time. The processes behind it follow one after the other, since those before them may have died with the
- * holder.
+ * Returns when to ask again for a lock whose lease or reservation expires in `life` milliseconds. The first in the
+ * queue asks at that time. The processes behind it follow one after the other, since those before them may have died
+ * with the holder.
  */
 export function retryAfter(life: number | undefined, ahead: number): number | undefined {
   return life === undefined ? undefined : life + ahead * stagger;

@@ -6,7 +6,7 @@ export function parseBoolean(value: unknown): boolean {
   throw unexpected(value);
 }
 
-/** Of an object, the message shows only the names of the fields, since a value may be a token. */
+/** Returns the error for an unexpected answer. It shows only an object's field names: a value may be a token. */
 export function unexpected(answer: unknown): TypeError {
   const isObject = Object(answer) === answer;
   const text = isObject ? `{ ${Object.keys(Object(answer)).join(', ')} }` : shown(answer);

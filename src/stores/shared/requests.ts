@@ -23,10 +23,10 @@ export function checkRequest(operation: Operation, token: string, ttl: number): 
 }
 
 /**
- * The same check for stores that also write markers in the place of a token, for a reservation or a shared lock. Markers
- * begin with `>`.
+ * Checks that a request has a token and a ttl, and that the token cannot be mistaken for a marker. Some stores write a
+ * marker instead of a token for a reservation or a shared lock. Markers begin with `>`.
  *
- * @throws TypeError also for a token that begins with `>`.
+ * @throws TypeError if the token or the ttl is missing, or the token begins with `>`.
  */
 export function checkMarkedRequest(operation: Operation, token: string, ttl: number): void {
   checkRequest(operation, token, ttl);

@@ -15,10 +15,9 @@ const longestStall = 1_000;
 export class Batches<Operation extends { readonly isUrgent: boolean }> {
   readonly #send: (batch: Operation[]) => Promise<Operation[]>;
   readonly #onIdle: () => void;
-  /** Oldest first. */
+  /** The batches that were sent and have not ended, oldest first. */
   readonly #inFlight: { readonly start: number; readonly isUrgent: boolean }[] = [];
   #waiting: Operation[] = [];
-  /** Whether one of the waiting operations is urgent. */
   #hasUrgentWaiting = false;
   #stalledAfter = shortestStall;
   #timer: unknown;

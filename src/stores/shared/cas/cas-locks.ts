@@ -1,7 +1,7 @@
 /**
  * Locks in a store whose server does not know the rules of the queue: files, MongoDB and DynamoDB. The store reads the
- * whole state of a lock, lets {@link QueuedLock} apply a batch of operations, and writes the result by compare-and-swap.
- * If another process has changed the lock since, the operations start over.
+ * whole state of a lock, lets {@link QueuedLock} apply a batch of operations, and writes the result by
+ * compare-and-swap. If another process has changed the lock since, the operations start over.
  */
 import { clock, pause } from '../../../base/clock.js';
 import type { Attempt, LeaseOwner } from '../../../store.js';
@@ -35,13 +35,13 @@ type Apply<T> = (lock: QueuedLock, now: number, nextFence: () => number) => T;
 
 interface Operation {
   readonly apply: Apply<unknown>;
-  /** The arguments, if it is an attempt. */
+  /** The arguments of an attempt; undefined for a renewal or a release. */
   readonly request: AcquireRequest | undefined;
   /** True for renewals and releases. */
   readonly isUrgent: boolean;
-  /** When its caller times out, by the monotonic clock. */
+  /** When the caller times out, by the monotonic clock. */
   readonly deadline: number;
-  /** How many of its swaps have failed. */
+  /** How often the operation has started over because a swap failed. */
   conflicts: number;
   resolve(answer: unknown): void;
   reject(error: unknown): void;
@@ -52,14 +52,14 @@ const longestHolderPause = 100;
 const longestWaiterPause = 1_000;
 
 export class CasLocks {
-  /** By name. An object, not a Map: `lease/local-locks.ts` says why. */
+  /** The pending operations, by the name of the lock. A long-lived Map that changes this often would be slower. */
   readonly #batches: Record<string, Batches<Operation>> = Object.create(null);
   readonly #timeout: number;
   readonly #find: ReadLock;
   readonly #mailbox: () => string;
 
   /**
-   * @param timeout for a whole operation, in milliseconds.
+   * @param timeout the time limit of a whole operation, in milliseconds.
    * @param mailbox returns the address at which other processes can wake this one; empty while they cannot.
    */
   constructor(timeout: number, find: ReadLock, mailbox: () => string = () => '') {
@@ -77,7 +77,8 @@ export class CasLocks {
   ): Promise<Attempt> {
     checkRequest('acquire', token, ttl);
     const request = { token, ttl: Math.ceil(ttl), limit, patience, mailbox: this.#mailbox() };
-    // If other processes keep winning the swap for a place, the caller is refused and asks again, instead of timing out.
+    // If other processes keep winning the swap for a place, the caller is refused and asks again, instead of timing
+    // out.
     const crowdedAt = clock.monotonic() + this.#timeout / 3;
     let reads = 0;
     const apply: Apply<Attempt> = (lock, now, fence) => {
@@ -99,15 +100,16 @@ export class CasLocks {
     return this.#operate(name, (lock, now) => {
       const holder = lock.holders.get(token);
       if (holder?.fence !== undefined) end = holder.end;
-      // If the answer to a swap is lost, and another process then changes the lock, the swap seems to have failed. But
-      // the token held the lock until `end`, and only its own release can have ended that earlier.
+      // A's swap releases the lock, the answer is lost, and B changes the lock. The swap seems to have failed, so A
+      // starts over and finds its lease gone. That lease was valid until `end`, and only A's own release can have ended
+      // it earlier. So the release counts as a success.
       return lock.release(token, now, heir) || now < end;
     });
   }
 
   /**
-   * The deadline does not end the returned promise: a swap in flight may still take the lock, and the core gives that
-   * back once the promise has settled.
+   * Adds an operation to the lock's next batch. The result stays pending beyond the deadline while a request is in
+   * flight: a swap may still take the lock, and the core gives the lock back once the result has settled.
    */
   #operate<T>(name: string, apply: Apply<T>, request?: AcquireRequest): Promise<T> {
     const deadline = clock.monotonic() + this.#timeout;
@@ -180,8 +182,8 @@ function rejectLate(operations: Operation[]): Operation[] {
 }
 
 /**
- * At least the time in microseconds: a store may drop a lock that was long unused, and with it the last fence, but the
- * next fence must still be larger.
+ * Returns the next fence, which is at least the time in microseconds. A store may delete a lock that was long unused,
+ * and the last fence with it, but the next fence must still be larger.
  */
 function fenceAfter(last: number, now: number): number {
   const fence = Math.max(last + 1, now * 1_000);

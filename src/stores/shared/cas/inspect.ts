@@ -4,15 +4,15 @@ import type { LockSnapshot } from './cas-locks.js';
 
 export type StoredLock = Pick<LockSnapshot, 'lock' | 'now'>;
 
-/** A lock, by its name or by `sha256=` and the hash of that. */
+/** A lock in a list. `id` is its name, or `sha256=` and the hash of its name. */
 export type ListedLock = StoredLock & { readonly id: string };
 
 interface CasStore {
   /** Resolves to undefined if the store has nothing for the lock. */
   read(name: string): Promise<StoredLock | undefined>;
-  /** The same for a change. */
+  /** Reads a lock in order to change it. May resolve to undefined if the store has nothing for the lock. */
   find(name: string): Promise<LockSnapshot | undefined>;
-  /** May include other locks than those that `Inspector.list` asks for. */
+  /** Reads, in pages, the locks whose names begin with `start`. The pages may include other locks, too. */
   list(start: string): AsyncIterable<readonly ListedLock[]>;
 }
 
