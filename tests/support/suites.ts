@@ -49,6 +49,7 @@ const nightly = [
   'tests/integration/stores/shared/client-settings.test.ts',
   'tests/package/client-versions.test.ts',
   // Cases that other files run on a simpler server, or through the library instead of the command.
+  'tests/integration/compatibility/rolling-update.test.ts',
   'tests/integration/cli/once.test.ts',
   'tests/integration/cli/quorum.test.ts',
   'tests/integration/cli/silent-stores.test.ts',
@@ -64,6 +65,7 @@ const nightly = [
 
 /** These files start first. If a long file started last, the run would wait for that file alone. */
 const longest = [
+  'tests/integration/compatibility/rolling-update.test.ts',
   'tests/integration/cli/on-call.test.ts',
   'tests/integration/docs/code-blocks.test.ts',
   'tests/integration/docs/guide.test.ts',

@@ -1,5 +1,5 @@
 /**
- * The formats of the stores that the released version does not have. They are written here by hand, since every later
+ * The formats of the stores that 1.0.0-rc.1 does not have. They are written here by hand, since every later
  * version must understand them, even while old and new processes share a database.
  */
 import assert from 'node:assert/strict';

@@ -132,7 +132,7 @@ describe('among processes that receive wake-ups', () => {
 
 const released = await loadReleased();
 
-test('a pool is served in its turn among processes of the released version, which receive wake-ups', {
+test('a pool is served in its turn among processes of 1.0.0-rc.1, which receive wake-ups', {
   skip: !released && whyNotReleased,
 }, async () => {
   const old = released as Version;
