@@ -29,13 +29,13 @@ function wordsFor(callee: Callee): string {
   return typeof callee === 'string' ? callee : callee();
 }
 
-/** The milliseconds of a time that may be text. It does not check their range. */
+/** Converts a number or a text such as `30s` to milliseconds, without checking the range. */
 export function millisecondsOf(callee: Callee, option: string, time: Duration): number {
   if (typeof time === 'number') return time;
   const ms = typeof time === 'string' ? parseDuration(time) : undefined;
   const requirement =
     typeof time === 'string' && /^\d{1,16}$/.test(time)
-      ? `be a number of milliseconds, or have a unit, as in "${time}ms"`
+      ? `be a number of milliseconds, or have a unit, as in "${time}s" or "${time}ms"`
       : 'be a number of milliseconds, or text such as "30s"';
   requirements(callee)(TypeError, ms !== undefined, option, requirement, time);
   const warning = durationWarning(option, time);
@@ -84,7 +84,12 @@ export function checkLimit(callee: Callee, option: string, limit: number): numbe
  */
 export function checkOptions(callee: Callee, options: object, known: readonly string[]): void {
   const isObject = typeof options === 'object' && options !== null;
-  requirements(callee)(TypeError, isObject, 'The options', 'be an object', options);
+  // Other libraries take a ttl here, some in seconds. The obvious repair, `{ ttl: 3600 }`, would mean 3.6 seconds.
+  const requirement =
+    typeof options === 'number' && known.includes('ttl')
+      ? `be an object, such as { ttl: '${options}s' } for seconds or { ttl: ${options} } for milliseconds`
+      : 'be an object';
+  requirements(callee)(TypeError, isObject, 'The options', requirement, options);
   for (const [option, value] of Object.entries(options)) {
     if (value === undefined || known.includes(option)) continue;
     const refusal = `Unknown option ${shown(option)} of ${wordsFor(callee)}: it takes ${known.join(', ')}`;

@@ -6,7 +6,7 @@
  */
 export type Duration = number | string;
 
-/** The same options, but each time may also be text, such as `'30s'`. */
+/** The type `Options`, in which each time may also be text, such as `'30s'`. */
 export type WithDurations<Options> = {
   [Name in keyof Options]: Name extends
     | 'ttl'

@@ -1,6 +1,6 @@
 /** Tells a user what to write instead of an option from another library. */
 
-/** Each answer, with the guesses that lead to it. They are separated by spaces. */
+/** Maps each answer to the guesses that lead to it, separated by spaces. */
 type Answers = Readonly<Record<string, string>>;
 
 const lockOptions: Answers = {
@@ -9,7 +9,7 @@ const lockOptions: Answers = {
   limit: 'limit concurrency shared',
 };
 
-/** For a job, these come first. */
+/** The options of `schedule`. They outrank `lockOptions`: for a job, `retries` means `attempts`, not `wait`. */
 const jobOptions: Answers = {
   attempts: 'retries retryCount',
   retryDelay: 'backoff retryInterval retryJitter',
@@ -47,17 +47,27 @@ export function meantOption(guess: string, known: readonly string[]): string | u
   ].find((option) => option && known.includes(option));
 }
 
-/** A sentence for a function that takes only the options `known`. */
+/** Advice for a caller that has passed the option `guess` to a function that takes only the options `known`. */
 export function hintFor(guess: string, known: readonly string[]): string | undefined {
-  const meant = meantOption(guess, known);
+  const isListed = [remedies, lockOptions].some((answers) => answerTo(guess, answers));
+  const meant = meantOption(guess, known) ?? (isListed ? undefined : optionWithin(guess, known));
   if (meant) return `Did you mean "${meant}"?`;
   // Only locks, jobs and stores take a ttl. The other hints would mislead the caller of `release` or `schema`.
   if (!known.includes('ttl')) return undefined;
   const remedy = answerTo(guess, remedies);
   if (remedy) return `${remedy}.`;
-  const ofLock = answerTo(guess, lockOptions);
+  const ofLock = answerTo(guess, lockOptions) ?? optionWithin(guess, ['wait']);
   const option = ofLock ?? answerTo(guess, jobOptions);
   return option && `Did you mean "${option}", an option of ${ofLock ? 'acquire' : 'schedule'}?`;
+}
+
+/**
+ * The option whose words the guess contains: `ttl` for `ttlMs`, but not for `throttle`. It is never `limit`, since a user
+ * who renamed `retryLimit: 3` to `limit: 3` would give the lock three holders.
+ */
+function optionWithin(guess: string, known: readonly string[]): string | undefined {
+  const wordsOf = (name: string) => `_${name.replace(/(?<=[a-z])(?=[A-Z])/g, '_')}_`.toLowerCase();
+  return known.find((option) => option !== 'limit' && wordsOf(guess).includes(wordsOf(option)));
 }
 
 function answerTo(guess: string, answers: Answers): string | undefined {

@@ -74,5 +74,8 @@ test('the library and the command read the same times', () => {
 });
 
 test('a string of digits is refused, and the message adds the unit', () => {
-  assert.throws(() => new MemoryStore({ ttl: '5000' }), /have a unit, as in "5000ms", not "5000"/);
+  assert.throws(
+    () => new MemoryStore({ ttl: '5000' }),
+    /have a unit, as in "5000s" or "5000ms", not "5000"/,
+  );
 });

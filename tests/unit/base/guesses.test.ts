@@ -6,6 +6,7 @@ import { readArguments } from '../../../src/cli/arguments.js';
 import { acquire, acquireAll, tryAcquire } from '../../../src/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { RedisStore } from '../../../src/stores/redis/index.js';
 
 const store = new MemoryStore();
 const guessed = (option: string): object => ({ [option]: 3 });
@@ -24,6 +25,39 @@ test('a lock names the option that was meant', async () => {
       await assert.rejects(acquire(store, 'a', guessed(guess)), advice);
     }
   }
+});
+
+test('a guess that contains an option gets that option as its hint', async () => {
+  const meanings = {
+    ttlMs: 'ttl',
+    lockTTL: 'ttl',
+    autoRenew: 'renew',
+    maxWait: 'wait',
+    abortSignal: 'signal',
+    max_hold: 'maxHold',
+  };
+  for (const [guess, meant] of Object.entries(meanings)) {
+    await assert.rejects(
+      acquire(store, 'a', guessed(guess)),
+      new RegExp(`Did you mean "${meant}"\\?$`),
+    );
+  }
+  assert.throws(() => scheduleWith(guessed('maxAttempts')), /Did you mean "attempts"\?$/);
+});
+
+test('a contained option is not suggested where it would mislead', async () => {
+  for (const guess of ['throttle', 'retryLimit']) {
+    await assert.rejects(acquire(store, 'a', guessed(guess)), /it takes [\w, ]+$/);
+  }
+  assert.throws(() => scheduleWith(guessed('waitForCompletion')), /Leave it out/);
+  assert.throws(() => new MemoryStore(guessed('acquireTimeout')), /"wait", an option of acquire/);
+});
+
+test('a number in place of the options gets a hint with both units', async () => {
+  const hint = /{ ttl: '3600s' } for seconds or { ttl: 3600 } for milliseconds, not 3600$/;
+  assert.throws(() => new MemoryStore(3600 as never), hint);
+  assert.throws(() => new RedisStore(async () => null, 3600 as never), hint);
+  await assert.rejects(acquire(store, 'a', 3600 as never), hint);
 });
 
 test('a job names the option that was meant, and calls itself a job', () => {
@@ -68,7 +102,7 @@ test("redlock's check of a signal works on a lease, and on a group of leases", a
 
 test('a function that cannot wait, and a store, refer to acquire', async () => {
   const advice = /Did you mean "wait", an option of acquire\?$/;
-  for (const guess of ['retries', 'timeout', 'wait']) {
+  for (const guess of ['retries', 'timeout', 'wait', 'maxWait']) {
     await assert.rejects(tryAcquire(store, 'a', guessed(guess)), advice);
   }
   assert.throws(() => new MemoryStore(guessed('retryCount')), advice);
