@@ -112,7 +112,9 @@ for (const [library, fake] of Object.entries(fakes)) {
     const store = new MemoryStore();
     const kept = await acquire(store, 'kept');
     const lapsing = await acquire(store, 'lapsing', { ttl: '5m', renew: false });
-    const timedOut = assert.rejects(acquire(store, 'kept', { wait: '9m' }), /gave up/);
+    const timedOut = assert.rejects(acquire(store, 'kept', { wait: '9m' }), {
+      code: 'ERR_DLOCK_TIMEOUT',
+    });
     for (let second = 0; second < 600; second++) {
       timers.tick(1_000);
       await new Promise(setImmediate);
@@ -123,7 +125,7 @@ for (const [library, fake] of Object.entries(fakes)) {
 
     await using lease = await acquire(store, 'real');
     timers.tick(3_600_000);
-    await assert.rejects(acquire(store, 'real', { wait: 20 }), /gave up/);
+    await assert.rejects(acquire(store, 'real', { wait: 20 }), { code: 'ERR_DLOCK_TIMEOUT' });
     assert.ok(lease.held);
   });
 }
