@@ -25,9 +25,11 @@ export class Jobs implements OnModuleDestroy {
   @Inject(LOCK_STORE) private readonly store!: OpenedStore;
   readonly #jobs: Job[] = [];
 
-  add(name: string, pattern: string, body: Body, options?: ScheduleOptions): void {
+  add(name: string, pattern: string, body: Body, options?: ScheduleOptions): Job {
     const onError = (error: unknown) => new Logger(name).error(error);
-    this.#jobs.push(schedule(this.store, name, pattern, body, { onError, ...options }));
+    const job = schedule(this.store, name, pattern, body, { onError, ...options });
+    this.#jobs.push(job);
+    return job;
   }
 
   async onModuleDestroy(): Promise<void> {

@@ -66,6 +66,14 @@ test("a job runs during the application's onModuleDestroy, and ends before its o
   assert.deepEqual(events, ['job starts', 'destroy', 'job ends', 'shutdown']);
 });
 
+test('a job that was added can be run by hand', async (t) => {
+  process.env.DLOCK_STORE = 'memory:';
+  const app = await NestFactory.createApplicationContext(AppModule, { logger: false });
+  t.after(() => app.close());
+  const job = app.get(Jobs).add('report', '@yearly', () => 42, { catchUp: 0 });
+  assert.deepEqual(await job.run(), { ran: true, value: 42 });
+});
+
 test('services of two instances exclude each other through the injected store', async () => {
   const [first, second] = await startTwoInstances();
   const lease = await tryAcquire(first.get(Orders).store, 'order 7');
