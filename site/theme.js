@@ -35,6 +35,7 @@ export const manual = {
     'docs/stores/files.md',
     'docs/stores/quorum.md',
     'docs/custom-store.md',
+    'docs/custom-store-features.md',
   ],
   'Your project': [
     'docs/installing.md',
@@ -48,6 +49,7 @@ export const manual = {
     'docs/telemetry.md',
     'docs/troubleshooting.md',
     'docs/guarantees.md',
+    'docs/rare-limits.md',
     'docs/scale.md',
   ],
   More: ['examples/README.md', 'bench/RESULTS.md', 'CHANGELOG.md', 'SECURITY.md'],
