@@ -2,40 +2,50 @@
  * Lua functions that several scripts use, for the queue and the holders of a lock. The comments are outside of the Lua
  * text, since that is sent to the server and is part of every bundle.
  *
- * A script defines these variables first: the keys `lock`, `queue`, `places` and `holders`, and `channel`, on which
+ * A fragment never reads KEYS or ARGV. Its comment lists the locals and the other fragments that a script must put
+ * before it. `lock`, `queue`, `places` and `holders` are keys, `token` is the caller's token, and `channel` is where
  * releases of the lock are published.
  *
- * `call` aborts the script if a command fails; `try` continues. Commands on the queue use `try`: a user without the
- * right to them can still acquire and release locks, but in no fixed order.
+ * Every script has `call`, which aborts the script if a command fails, and `try`, which continues. Commands on the
+ * queue use `try`: a user without the right to them can still acquire and release locks, but in no fixed order.
  */
 import { alarms, backupWaiterOffset, reservationTtl } from '../shared/queue-policy.js';
 
-/** `lifetime` returns the remaining life of the lock's key in milliseconds, at least 1; or 0 if it never expires. */
+/**
+ * `lifetime` returns the remaining life of the lock's key in milliseconds, at least 1; or 0 if it never expires.
+ *
+ * Needs `lock`.
+ */
 export const lifetime = `
 local function lifetime()
-  local life = call('PTTL', KEYS[1])
+  local life = call('PTTL', lock)
   return life == -1 and 0 or math.max(life, 1)
 end`;
 
 /**
- * `id` is the SHA-1 of the token, `now` the server's time in milliseconds.
+ * `clock` is the reply to TIME, and `now` is the server's time in milliseconds.
  *
  * `ms` formats a time for a command. Redis 7.2.0 to 7.2.4 may format a plain number as `1e+08`, and then reject it.
  */
 export const basics = `
-local id, clock = redis.sha1hex(ARGV[1]), call('TIME')
+local clock = call('TIME')
 local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
 local function ms(time) return string.format('%.0f', time) end`;
 
 /**
+ * `id` is the SHA-1 of the caller's token. A place is named by such an id.
+ *
  * `leave` removes a place from the queue, and returns whether it was there.
  *
  * `read` returns the details of a place: until when it is kept, its limit and its mailbox.
  *
  * `first` returns the first place that has not expired, its limit and its mailbox. It removes expired places before it.
  * With `rank`, it skips that many places.
+ *
+ * Needs `queue`, `places`, `token` and the fragment `basics`.
  */
 export const queueing = `
+local id = redis.sha1hex(token)
 local function leave(place)
   try('HDEL', places, place)
   return try('ZREM', queue, place) == 1
@@ -57,6 +67,8 @@ end`;
  * `queue` or `holders` expires as a whole while `places` lives on, and by processes of earlier versions.
  *
  * It reads all fields only once there are an eighth too many, so its average cost does not grow with the queue.
+ *
+ * Needs `queue`, `places` and `holders`.
  */
 export const tidying = `
 local function tidy()
@@ -83,6 +95,8 @@ end`;
  * If `lock` is `>shared` but `holders` is empty, the lock has holders that this script cannot see, and it must not
  * take, change or delete the lock. This happens if one process sets a prefix in its client, and another one sets the
  * same prefix in its store: their keys for the lock are the same, but their keys for the holders differ.
+ *
+ * Needs `lock`, `holders` and the fragment `basics`. A script that calls `count` also needs `places`.
  */
 export const settling = `
 local function count()
@@ -117,7 +131,9 @@ end`;
  * - `isNew` says that this place has just become the first. If the lock is still held, its process is woken
  *   nevertheless, to learn how long the holder lives.
  *
- * It returns false if there is no process to wake.
+ * `callNext` returns false if there is no process to wake.
+ *
+ * Needs `lock`, `queue`, `channel`, and the fragments `queueing` and `settling`.
  */
 export const calling = `
 local function reserve(place, limit)
