@@ -48,6 +48,14 @@ function openLines({ host, port }: Address) {
   return { ask, next };
 }
 
+/** Returns the key in a line of the reply to `lru_crawler metadump`. Throws if the line is an error instead. */
+function keyIn(line: string): string {
+  const [, encoded] = /^key=(\S+)/.exec(line) ?? [];
+  if (encoded) return decode(encoded);
+  const advice = line === closed ? '; name Memcached itself, not a proxy' : '';
+  throw new Error(`Memcached does not list its keys: ${line}${advice}`);
+}
+
 export function inspectMemcached(
   client: MemcacheClient,
   address: Address,
@@ -115,12 +123,7 @@ export function inspectMemcached(
     }
     const page: string[] = [];
     for (; line !== 'END'; line = await next()) {
-      const [, encoded] = /^key=(\S+)/.exec(line) ?? [];
-      if (!encoded) {
-        const advice = line === closed ? '; name Memcached itself, not a proxy' : '';
-        throw new Error(`Memcached does not list its keys: ${line}${advice}`);
-      }
-      if (page.push(decode(encoded)) === pageSize) yield page.splice(0);
+      if (page.push(keyIn(line)) === pageSize) yield page.splice(0);
     }
     yield page;
   }
