@@ -130,12 +130,15 @@ const replacementPause = 200;
 
 /**
  * Destroys connections on which a statement fails or gets no answer. The pools do not do that: they wait for a
- * connection whose server has vanished, and that of mariadb keeps connections to a server that has become read-only.
+ * connection whose server has vanished, and mariadb's pool keeps connections to a server that has become read-only.
  */
 function accessToPool(pool: Pool, timeout: number, send: Send): Access<Query> {
   const stalls = new Stalls(timeout / 2);
   let replaceAt = -Infinity;
-  /** If every statement fails, new connections would keep the server and the pool busy. */
+  /**
+   * Whether to destroy a connection after this error. If every statement fails, replacing each connection would keep
+   * the server and the pool busy.
+   */
   const shouldReplace = (error: unknown) => {
     if (isReadOnly(error) || !isAnswer(error)) return true;
     if (isAboutTable(error) || clock.monotonic() < replaceAt) return false;
@@ -166,7 +169,7 @@ function accessToPool(pool: Pool, timeout: number, send: Send): Access<Query> {
     obstacle() {
       const all = pool.pool?._allConnections?.toArray?.() ?? [];
       if (stalls.isStalled || all.some(({ authorized }) => authorized === false)) return undefined;
-      // While none is in use, requests of mariadb wait because the pool cannot connect.
+      // While no connection is in use, requests of mariadb wait because the pool cannot connect.
       const waiting = pool.activeConnections?.() === 0 ? 0 : pool.taskQueueSize?.();
       const isBusy = (waiting ?? pool.pool?._connectionQueue?.length ?? 0) > 0;
       return isBusy ? 'all connections of the pool are busy' : undefined;
@@ -176,8 +179,8 @@ function accessToPool(pool: Pool, timeout: number, send: Send): Access<Query> {
 
 /**
  * Closes the socket of a connection that does not answer, before `destroy` is called:
- * - That of mysql2 waits for the server to close its side, too, which keeps the process alive.
- * - That of mariadb opens another connection, to kill the statement in flight. After a failover, this might end a
+ * - In mysql2, `destroy` waits for the server to close its side, too, which keeps the process alive.
+ * - In mariadb, `destroy` opens another connection, to kill the statement in flight. After a failover, this might end a
  *   connection of somebody else, or fail with an unhandled rejection.
  */
 function disconnect(connection: PooledConnection): void {

@@ -5,7 +5,7 @@ import { causesOf } from '../../base/errors.js';
  * The server has rolled the statement back, and it can be repeated:
  * - 1213: a deadlock, also between the nodes of a cluster
  * - 1020: another transaction changed the row first, in MariaDB with `innodb_snapshot_isolation`
- * - 3101: the same on another node of MySQL's Group Replication
+ * - 3101: another transaction changed the row first, on another node of MySQL's Group Replication
  */
 const rolledBack: readonly unknown[] = [1020, 1213, 3101];
 /** Read-only: a replica (1290), the transaction (1792), or InnoDB (1036, 1836, 1874). */
@@ -19,7 +19,7 @@ const denied = 1142;
 /** A column does not exist, or the user has no privilege for it. */
 const unusableColumn: readonly unknown[] = [1054, 1143];
 
-/** How often at most a statement is sent that the server rolls back. */
+/** The most times that a statement is sent if the server keeps rolling it back. */
 const maxSends = 10;
 
 const isRolledBack = (error: unknown) => rolledBack.includes(errnoOf(error));

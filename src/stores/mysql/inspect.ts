@@ -17,7 +17,7 @@ import { lacksColumn } from './errors.js';
 import { rangeOf } from './places.js';
 import { defaultTable, longestLabel, now, quoted } from './statements.js';
 
-/** Times are in microseconds since 1970. */
+/** The row of a lock. Times are in microseconds since 1970. */
 interface Row extends RowDataPacket {
   readonly id: Buffer;
   readonly holder: Buffer;
@@ -28,13 +28,13 @@ interface Row extends RowDataPacket {
   readonly owner?: Buffer | null;
 }
 
-/** The parentheses are needed after NOT, in the mode `HIGH_NOT_PRECEDENCE`. */
+/** Whether a row is a place in a queue. The parentheses are needed after NOT, in the mode `HIGH_NOT_PRECEDENCE`. */
 const isPlace = '(RIGHT(id, 16) = LEFT(holder, 16))';
 /** Less than every id. An empty string would be NULL in MariaDB's mode `EMPTY_STRING_IS_NULL`. */
 const beforeAll = '00';
 const markers = new Map([doneToken, brokenToken].map((token) => [sha256(token), token]));
 
-/** In MariaDB, the session has the shorter time limit of a lock's statements. */
+/** Gives a statement more time in MariaDB, where the session has the shorter time limit of a lock's statements. */
 const withTime = `/*M! SET STATEMENT max_statement_time=${answerTime / 1_000} FOR */ `;
 
 export function inspectMysql(
@@ -51,7 +51,7 @@ export function inspectMysql(
       return connection.query<Result>(withTime + text, values);
     }, answerTime);
 
-  /** The locks that are held. */
+  /** Reads the rows of held locks. `rest` continues the WHERE clause. */
   async function select(rest: string, values: string[]): Promise<Row[]> {
     const text = `SELECT locks.*, ${now} AS now FROM ${table} AS locks WHERE ends > ${now} AND NOT ${isPlace} AND ${rest}`;
     const [rows, columns] = await query<Row[]>(text, values);

@@ -10,7 +10,7 @@ const mostRemembered = 10_000;
 export class Labels {
   readonly #statements: Statements;
   readonly #send: (statement: Statement) => Promise<unknown>;
-  /** A row keeps its labels, so each lease writes them only once. */
+  /** The id and the owner of each recent write. A row keeps its labels, so each lease writes them only once. */
   readonly #written = new Set<string>();
   #retryAt = -Infinity;
 
@@ -19,7 +19,7 @@ export class Labels {
     this.#send = send;
   }
 
-  /** Never rejects. */
+  /** Writes the name and the owner into the lock's row, unless this store has done so already. Never rejects. */
   async write(request: HashedRequest, name: string, owner = '-'): Promise<void> {
     const label = request.id + owner;
     if (this.#written.has(label) || clock.monotonic() < this.#retryAt) return;

@@ -16,9 +16,10 @@ import {
   type Statements,
 } from './statements.js';
 
+/** Half of a hash, in hexadecimal digits. */
 const half = 32;
 
-/** The id of the row. */
+/** The id of the row that is the token's place. */
 export function placeOf({ id, holder }: HashedRequest): string {
   return id.slice(0, half) + holder.slice(0, half);
 }
@@ -39,7 +40,7 @@ export interface QueueView {
   readonly fence: number;
   /** How many other tokens wait. */
   readonly others: number;
-  /** How many of them are ahead of this token. */
+  /** How many waiting tokens are ahead of this token. */
   readonly ahead: number;
   readonly hasPlace: boolean;
   /** How many places of other tokens have expired. */
@@ -62,6 +63,17 @@ export function viewOf(answer: unknown): QueueView {
 /**
  * Reads a lock and its queue, without locking any row. The result is one text of numbers, since clients return several
  * columns in different forms.
+ *
+ * Each line of the SELECT gives one number. The values for its `?` are in parentheses:
+ * 1. the server's time
+ * 2. `ends` of the lock, or 0 if it has no row (`id`)
+ * 3. the fence if the token holds the lock, or else 0 (`id`, `holder`)
+ * 4. how many other tokens wait (`id`, `place`)
+ * 5. how many of them began to wait before this token (`id`, `place`, `since`)
+ * 6. 1 if the token has a place, or else 0 (`place`)
+ * 7. how many places of other tokens have expired (`id`, `place`)
+ *
+ * The last two values are the range of ids that covers the lock and its places.
  *
  * @param since when the token began to wait.
  */
@@ -86,6 +98,8 @@ FROM ${table} WHERE id BETWEEN UNHEX(?) AND UNHEX(?)`;
  * Adds a place to the queue, or renews it without changing its rank. Returns when the token began to wait.
  *
  * @param life for how many milliseconds the place is kept.
+ * @param since when the token began to wait, so that a removed place comes back with its rank. For a new token, any
+ * time in the future.
  */
 export function join(
   { table, setLockTimeout }: Statements,
@@ -100,8 +114,8 @@ ON DUPLICATE KEY UPDATE fence = LAST_INSERT_ID(fence), ends = VALUES(ends)`;
 }
 
 /**
- * Returns the ids of the places of dead processes, at most a batch, without locking any row: those that have expired,
- * and those ahead of the time `since`, which have missed their turn.
+ * Returns the ids of the places of dead processes, at most a batch, without locking any row. A process counts as dead
+ * if its place has expired, or if it began to wait before `since` and so should have taken the free lock first.
  */
 export function deadPlaces({ table }: Statements, { id }: HashedRequest, since = 0): Statement {
   const text = `SELECT HEX(id) AS id FROM ${table}

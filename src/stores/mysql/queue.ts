@@ -1,6 +1,7 @@
 /**
- * Decides whose turn it is to take a lock. The queue only affects the order: the row of the lock alone says who holds
- * it. So two tokens can never hold a lock at once, even if the queue is wrong or lost. `QueuedLock` specifies the order.
+ * Decides which token may take a lock next. The queue only affects the order: the row of the lock alone says who holds
+ * it. So two tokens can never hold a lock at once, even if the queue is wrong or lost. `QueuedLock` specifies the
+ * order.
  */
 import { clock } from '../../base/clock.js';
 import { within } from '../../base/time-limit.js';
@@ -38,13 +39,15 @@ interface Place {
   readonly since: number;
   /** When to renew the place on the server. */
   readonly renewAt: number;
-  /** Until then, the token counts as the first, and tries to take the lock without reading the queue. */
+  /**
+   * Until this time, the token counts as the first in the queue, and tries to take the lock without reading the queue.
+   */
   readonly firstUntil: number;
   /** When the lease of the holder expires. */
   readonly freeAt: number;
 }
 
-/** Later than any real time, so that the token is behind all others. */
+/** The `since` of a token without a place. It is later than any real time, so that the token is behind all others. */
 const unknown = Number.MAX_SAFE_INTEGER;
 const newPlace: Place = {
   since: unknown,
@@ -57,7 +60,7 @@ const firstFor = 100;
 
 /**
  * The first in the queue counts as dead if it has not taken a free lock within `reservedFor`. Then each token behind it
- * has this many milliseconds.
+ * has this many milliseconds to take the lock, before the next may.
  */
 const gracePerPlace = 50;
 
@@ -86,8 +89,8 @@ export class Queue {
   }
 
   /**
-   * Whether a request should come here at once: the token has a place or a reservation, or other tokens are probably before
-   * it in the queue.
+   * Whether a request should skip the plain `acquire` statement, and go straight to the queue: the token has a place or
+   * a reservation, or other tokens are probably before it in the queue.
    */
   shouldHandle(request: HashedRequest, patience?: number): boolean {
     if (this.#places.has(placeOf(request))) return true;
@@ -105,7 +108,7 @@ export class Queue {
   }
 
   /**
-   * Takes the lock if it is the token's turn.
+   * Takes the lock if the token is next. Otherwise a waiting token gets or keeps a place in the queue.
    *
    * @param patience undefined: the caller does not wait, and its token is behind all places.
    */
@@ -118,7 +121,10 @@ export class Queue {
     return this.#tryInOrder(request, patience, await this.#join(request, patience, known));
   }
 
-  /** Resolves to undefined if the token had a reservation that has expired. */
+  /**
+   * Tries to take the lock without reading the queue. Resolves to undefined if the token had a reservation that has
+   * expired.
+   */
   async #tryAsFirst(
     request: HashedRequest,
     known: Place,
@@ -139,7 +145,7 @@ export class Queue {
     return { granted: false, retryAfter, placeFor: 2 * patience, ahead: 0 };
   }
 
-  /** Reads the queue, and takes the lock if all tokens ahead have missed their turn. */
+  /** Reads the queue, and takes the lock if it has been free for so long that any tokens ahead count as dead. */
   async #tryInOrder(
     request: HashedRequest,
     patience: number | undefined,
@@ -162,7 +168,8 @@ export class Queue {
     const retryAfter = left > 0 ? left : undefined;
     if (patience === undefined) return { granted: false, retryAfter };
     if (freeFor < 0 && !isAwaited) await this.#server.run(this.#statements.markAwaited(request));
-    // Otherwise the places of dead processes would pile up under a leader that holds the lock for months.
+    // The first in the queue removes expired places. Otherwise they would pile up under a leader that holds the lock
+    // for months.
     if (ahead === 0 && expired > 0)
       this.#removeLater(request.id, [], deadPlaces(this.#statements, request));
     this.#places.set(place, placeAfterRefusal(known, view, retryAfter));

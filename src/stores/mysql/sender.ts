@@ -1,8 +1,8 @@
 /**
  * Sends the statements of a store, and repeats them while a transaction has locked their row.
  *
- * A statement waits a second for such a row in MariaDB, and up to 50 in MySQL, and occupies its connection meanwhile. So
- * if a row is likely to be locked, a probe that does not wait goes first.
+ * A statement waits a second for such a row in MariaDB, and up to 50 in MySQL, and occupies its connection meanwhile.
+ * So if a row is likely to be locked, a probe that does not wait goes first.
  */
 import { clock } from '../../base/clock.js';
 import type { Query } from '../../store.js';
@@ -22,7 +22,7 @@ export class Sender {
   readonly #table: string;
   /** The ids of the rows that were locked when they were last asked for. */
   readonly #locked = new Set<string>();
-  /** By the monotonic clock. */
+  /** Until when all rows are probed before they are changed, by the monotonic clock. */
   #probeAllUntil = -Infinity;
 
   constructor(query: Query, statements: Statements, table: string, timeout: number) {

@@ -5,8 +5,8 @@ import { valuesOf } from './results.js';
 import { type Statements, sampleSize } from './statements.js';
 
 /**
- * Removes a batch. Ids are hashes, so the neighbours of a random id are a random sample. The search for stale rows takes no
- * locks on them, so that it blocks nobody.
+ * Removes a batch. Ids are hashes, so the neighbours of a random id are a random sample. The search for stale rows
+ * takes no locks on them, so that it blocks nobody.
  *
  * @returns the share of stale rows in the sample.
  */

@@ -32,7 +32,7 @@ export interface PostgresAccess extends Access<PostgresQuery> {
   readonly openListener: OpenListener | undefined;
   /** False for a query function: it may choose the database by the async context of its caller. */
   readonly usesOneDatabase: boolean;
-  /** Absent, or returns undefined: unknown. */
+  /** Whether the client has ever been connected. Absent, or returns undefined, if the client does not tell. */
   isConnected?(): boolean | undefined;
 }
 
@@ -121,7 +121,10 @@ interface SinglePgClient extends PgClient {
   readonly _connected?: boolean;
 }
 
-/** Cancels nothing: by the time a cancel request arrives, the connection may be running a statement of the application. */
+/**
+ * Sends statements through a single client of pg, and never cancels them: by the time a cancel request arrives, the
+ * connection may be running a statement of the application.
+ */
 function accessToSingle(client: SinglePgClient, limit: number): PostgresAccess {
   const Client = client.constructor as PgPool['Client'];
   const warn = newWarning();

@@ -6,7 +6,7 @@ export function booleanColumn(value: unknown): boolean {
   return parseBoolean(value === 't' || value === 'f' ? value === 't' : value);
 }
 
-/** The usual releases return a row only if they succeed. It has the single column `told`. */
+/** Checks a row from `release` or `releaseShared`. They return a row, with the column `told`, only if they succeed. */
 export function isReleased(row: object): true {
   if ('told' in Object(row)) return true;
   throw unexpected(row);

@@ -47,7 +47,8 @@ export async function isDirect(
  * pg's own way to cancel sends the secret key without TLS. So a new client connects as usual, and sends the request in
  * place of its login. Resolves once the server has closed that connection.
  *
- * @param messenger a client with the same settings as `busy`, which is not connected yet. The caller destroys its socket.
+ * @param messenger a client with the same settings as `busy`, which is not connected yet. The caller destroys its
+ * socket.
  */
 export async function cancelStatement(
   busy: CancellingClient,
@@ -59,7 +60,7 @@ export async function cancelStatement(
   messenger.on('error', () => {});
   const [{ stream }, address] = [connection, busy.connection?.stream?.remoteAddress];
   if (stream?.connect && address) {
-    // The name may lead to another server by now. TLS still checks the certificate against that name.
+    // The host name may lead to another server by now. TLS still checks the certificate against that name.
     const connect = stream.connect.bind(stream);
     stream.connect = (port) => connect(port, address);
   }

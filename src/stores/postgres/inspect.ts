@@ -13,10 +13,10 @@ import { Keys, shownNameOf } from './keys.js';
 import { defaultTable, quotedTable } from './schema.js';
 import { keyOf, now } from './statements.js';
 
-/** Large, since the server may sort the whole table for each page. */
+/** How many rows `list` reads at once. Pages are large, since the server may sort the whole table for each page. */
 const pageSize = 5_000;
 
-/** Times are in milliseconds since 1970. */
+/** The row of a lock. Times are in milliseconds since 1970. */
 interface Row {
   readonly id: string;
   readonly name: string;
@@ -43,7 +43,10 @@ export function inspectPostgres(
     return (await query<Row>(`SELECT ${columns} FROM ${table} WHERE ${rest}`, values)).rows;
   };
 
-  /** The column has `?` for the NULs of a period, and for other characters that are not printable ASCII. */
+  /**
+   * Restores a lock's name from the column `name`, as far as possible. The column has `?` for the NULs of a period, and
+   * for other characters that are not printable ASCII.
+   */
   const nameIn = (column: string, start: string) =>
     (start + column.slice((prefix + start).length)).replace(/^\?\?\["/, '\0\0["');
 
@@ -54,6 +57,7 @@ export function inspectPostgres(
     },
     async *list(start) {
       const isInUse = 'ends > statement_timestamp() OR queue IS NOT NULL';
+      // $1 is the last key of the previous page, and $2 the beginning of the shown names.
       const page = `key > ${keyOf('$1')} AND starts_with(name, $2) AND (${isInUse}) ORDER BY key LIMIT ${pageSize}`;
       for (let after: string | undefined = ''; after !== undefined; ) {
         const rows: Row[] = await select(page, [after, shownNameOf(prefix + start)]);
@@ -67,6 +71,7 @@ export function inspectPostgres(
     },
     async transactions(name, period) {
       const start = period === undefined ? periodsOf(name) : periodLock(name, period);
+      // $1 is the beginning of the shown names of all periods, or the key of the one period.
       const [isWanted, value] =
         period === undefined
           ? ['starts_with(name, $1)', shownNameOf(prefix + start)]
@@ -88,6 +93,7 @@ export function inspectPostgres(
             `token = '>shared' AND jsonb_exists(holders, mine)`,
           ]
         : ['token = heir, holders = NULL', 'token = mine'];
+      // $1 is the key, $2 the holder's token, and $3 the token that replaces it.
       const text = `UPDATE ${table} SET ${change} FROM (SELECT CAST($2 AS text) AS mine, CAST($3 AS text) AS heir) AS tokens
         WHERE key = ${keyOf('$1')} AND ends > statement_timestamp() AND ${isHeld}`;
       return (await query(text, [keys.of(name).key, holder.token, token])).rowCount === 1;

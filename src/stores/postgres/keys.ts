@@ -2,7 +2,10 @@
 import { sha256 } from '../shared/sha256.js';
 
 export interface LockKey {
-  /** A hash: text cannot hold every name, an index no long ones, and a collation may take two names for the same. */
+  /**
+   * The SHA-256 of the prefix and the name. The name itself would not do: a text column cannot hold every character, an
+   * index cannot hold long names, and a collation may treat two names as equal.
+   */
   readonly key: string;
   readonly shownName: string;
   /** Whether the last attempt was to share the lock. It only chooses which statement a release tries first. */

@@ -126,7 +126,10 @@ function isEnded(connection: ListeningConnection): PromiseLike<boolean> {
   );
 }
 
-/** Without this, postgres.js might reconnect, and call all listeners a second time for each notification. */
+/**
+ * Ends a connection, and keeps postgres.js from reopening it, which would call all listeners a second time for each
+ * notification.
+ */
 function closeForGood(connection: ListeningConnection): Promise<unknown> {
   connection.options.onclose = undefined;
   connection.options.socket = () => {

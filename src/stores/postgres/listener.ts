@@ -9,15 +9,16 @@ import { type Wake, Watchers } from '../shared/watchers.js';
 import { type ListenerConfig, Session } from './session.js';
 
 /**
- * The pauses between attempts to open a connection, in milliseconds. They stay short once a connection has worked: the
- * next will work as soon as the server is back. Before that, a pooler may be in the way, and all attempts fail.
+ * The pauses before opening a connection again, in milliseconds, while none has worked yet. They grow long, since a
+ * pooler may be in the way, and then every connection fails.
  */
 const pausesBeforeSuccess = () => growingPauses(1_000, 60_000);
+/** Once a connection has worked, the pauses stay short: the next will work as soon as the server is back. */
 const pausesAfterSuccess = () => growingPauses(1_000, 5_000);
 
 export class PostgresListener {
   readonly #config: ListenerConfig;
-  /** By the key of the lock. */
+  /** The callers that wait for notifications, by the key of the lock. */
   readonly #watchers = new Watchers();
   /** The locks that are reserved for a token of this store. */
   readonly #reserved = new Set<string>();
@@ -79,7 +80,7 @@ export class PostgresListener {
     return session;
   }
 
-  /** Wakes all watchers after each attempt, since the notifications of the meantime are lost. */
+  /** Reconnects until that succeeds. Wakes all watchers after each try, since they may have missed notifications. */
   async #openAgain(): Promise<void> {
     for (;;) {
       await idlePause(this.#openAt - clock.monotonic());

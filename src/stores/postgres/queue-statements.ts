@@ -9,11 +9,12 @@
  * `queue` is an array of places, first come, first served. A place is [id, expiry, limit, mailbox]. The id is a hash of
  * the token, since a process that knows a token could release its lock.
  *
- * A release reserves the lock for the first place for a second. Meanwhile `token` is `>` and the id, and `holders` is
- * the place that the token had.
+ * A release reserves the lock for the first place for a second. Meanwhile `token` is `>` and the id. The plain
+ * `release` also moves the place into `holders`, and leaves `token` empty if the process of that place polls.
  *
  * While the lock is shared, `token` is `>shared`, `ends` is the latest expiry of its holders, and `holders` is an
- * object: it has [expiry, fence] and perhaps the owner for the token of each holder, and [expiry] for each reservation, under `>` and the id.
+ * object. It has [expiry, fence] and perhaps the owner for the token of each holder, and [expiry] for each reservation,
+ * under `>` and the id.
  *
  * The times in `queue` and `holders` are in milliseconds since 1970, by the clock of the server.
  */
@@ -26,7 +27,15 @@ import {
 } from '../shared/queue-policy.js';
 import { holderOf, keyOf, milliseconds, notifyUntil, now, setLockTimeout } from './statements.js';
 
-/** Locks the row, and reads its holders and places that have not expired. */
+/**
+ * The steps `held` and `live`, which lock the row and read it. They need `id`, `mine`, `place` and `now` from a step
+ * `asked`, and add these columns:
+ * - `holder`: the exclusive holder's token, a reservation, `>shared`, or an empty text if the lock is free
+ * - `is_open`: whether the column `token` is empty, as it also is during a reservation for a process that polls
+ * - `closed`: whether another token holds the lock exclusively, or has an exclusive reservation
+ * - `sharers`: the holders and reservations of a shared lock that have not expired
+ * - `places`: the places of the queue that have not expired
+ */
 const live = (table: string) => `
 held AS MATERIALIZED (
   SELECT asked.*, ends, fence, awaited, holders, queue,
@@ -48,7 +57,7 @@ live AS MATERIALIZED (
   FROM held
 )`;
 
-/** The places except for that of `id`. */
+/** The array `places` without the place that has this `id`. */
 const without = (places: string, id: string) => `coalesce((
     SELECT jsonb_agg(value ORDER BY ordinality)
     FROM jsonb_array_elements(${places}) WITH ORDINALITY AS each
@@ -57,12 +66,17 @@ const without = (places: string, id: string) => `coalesce((
 const countOf = (sharers: string) => `(SELECT count(*) FROM jsonb_object_keys(${sharers}))`;
 
 /**
- * Reserves the lock for the first place, if that token may hold it now. It reads `settled`, the lock as the operation
- * leaves it:
- * - `alone`: the token that holds the lock exclusively, or a reservation, or an empty text; `alone_ends`: when that expires
+ * The steps `calling` and `called`, which reserve the lock for the first place if that token may hold it at once.
+ *
+ * They read the step `settled`, the lock as the operation leaves it:
+ * - `alone`: the exclusive holder's token, an exclusive reservation, or an empty text; `alone_ends`: its expiry
  * - `sharers` and `places`: the holders of a shared lock, and the queue
- * - `calls`: whether the lock may be reserved now
- * - `moved`: whether the first place was the second before; that process does not know yet when the holder expires
+ * - `calls`: whether this operation may reserve the lock
+ *
+ * They add these columns:
+ * - `next`: the first place; `fits`: whether it gets a reservation
+ * - `single` and `several`: `alone` and `sharers`, with the new reservation in one of them
+ * - `stays`: whether an earlier reservation for a process that polls goes on, so that `token` must stay empty
  */
 const reserveForFirst = `
 calling AS MATERIALIZED (
@@ -81,8 +95,14 @@ called AS MATERIALIZED (
 )`;
 
 /**
- * Writes the row, and notifies the first place. Two processes further back are told to ask a little later, in case the
- * first is dead. A notification has the number of milliseconds after which to ask, and the key of the lock.
+ * The steps `changed` and `told`, which write the result of the step `called` to the row, and send notifications. A
+ * notification has the number of milliseconds after which to ask, and the key of the lock.
+ *
+ * After a reservation, the first process is told to ask at once. Two processes further back are told to ask a little
+ * later, in case the first is dead. Without a reservation, the first process is only notified if it has just `moved` up
+ * from the second place, since it does not know yet when the holder's lease expires.
+ *
+ * The statement must read from `told`, or the server would skip that step.
  */
 const change = (table: string) => `
 changed AS (
@@ -111,11 +131,36 @@ told AS (
 /**
  * Takes the lock, or a place in its queue.
  *
- * Parameters: key, shown name, token, its id, ttl, limit, patience or 0, mailbox, timeout.
+ * Parameters, with their names in the statement:
+ * - $1 `id`: the key of the lock
+ * - $2 `shown`: the name of the lock, for people who read the table
+ * - $3 `mine`: the token
+ * - $4 `place`: the id of the token
+ * - $5 `life`: the ttl
+ * - $6 `most`: how many holders the request allows; 1 for an exclusive lock
+ * - $7 `patience`: the least time for which the place is kept; 0 if the caller does not wait
+ * - $8 `mailbox`: the channel on which the process is notified
+ * - $9: the longest wait for a locked row
  *
- * Returns `granted`; `fence`; `life`: in how many milliseconds to ask again (see `retryAfter` in `queue-policy.ts`); `kept`:
- * for how many milliseconds the place is kept; and `ahead`: how many places are before it. Returns no row if another
- * transaction has just inserted the row of the lock; then ask again.
+ * Steps:
+ * 1. `asked` names the parameters, and reads the server's clock.
+ * 2. `created` inserts the row if there is none, which grants the lock. Steps 3 to 12 then see no row.
+ * 3. `held` locks the existing row, and reads its `holder`.
+ * 4. `live` drops the expired holders and places, which leaves `sharers` and `places`.
+ * 5. `asking` finds out whether the lock is `owned` by the token or `reserved` for it, and its `rank` in the queue.
+ * 6. `decided` says whether the lock is `granted`, and computes the next fence, `minted`.
+ * 7. `placed` says whether a refused token `waits`, and for how long its place is `kept`: longer if it is further back.
+ * 8. `settled` builds the new holders and queue: a grant removes the token's place, and waiting adds or renews it.
+ * 9. `calling` checks, after a shared grant, whether the first in the queue `fits` beside the holders.
+ * 10. `called` adds the reservation for that token, if it fits.
+ * 11. `changed` writes the row.
+ * 12. `told` notifies the process that got the reservation, and two further back in case it is dead.
+ *
+ * From step 5 on, `others` is `sharers` without the token's reservation, and `behind` is the queue without its place.
+ *
+ * Returns `granted`; `fence`; `life`: in how many milliseconds to ask again, as `retryAfter` in `queue-policy.ts`
+ * computes it; `kept`: for how many milliseconds the place is kept; and `ahead`: how many places are before it. Returns
+ * no row if another transaction has just inserted the row of the lock; then ask again.
  */
 export const acquireQueued = (table: string) => `
 WITH asked AS MATERIALIZED (
@@ -185,10 +230,15 @@ UNION ALL SELECT true, CAST(fence AS text), NULL, NULL, NULL, 0 FROM created`;
 /**
  * Reads the place of a token whose process polls. It writes nothing and takes no lock on the row.
  *
- * Parameters: key, the id of the token, timeout.
+ * Parameters: $1 key, $2 the id of the token, $3 `lock_timeout`.
  *
- * Returns `ahead` and `life` as `acquireQueued` does. Returns no row if the token may be able to take the lock, or has
- * lost its place; then run `acquireQueued`.
+ * Steps:
+ * 1. `asked` names the parameters, and reads the server's clock.
+ * 2. `rank` finds the token's place, with the number of places `ahead` and its limit of holders, `most`.
+ * 3. `holding` computes `rest`, the milliseconds until the first lease or reservation expires.
+ *
+ * Returns `ahead`, and `life`: in how many milliseconds to ask again. Returns no row if the token may be able to take
+ * the lock, or has lost its place; then run `acquireQueued`.
  */
 export const readPlace = (table: string) => `
 SELECT ahead, rest + ahead * ${stagger} AS life
@@ -208,10 +258,31 @@ WHERE ${holderOf('row')} <> '' AND rest + ahead * ${stagger} > 0
   AND CASE WHEN token = '>shared' AND ahead = 0 THEN ${countOf('holders')} >= most ELSE true END`;
 
 /**
- * Releases the lock, or gives up the place of the token or a reservation for it. An heir is not notified, since it asks
- * right behind the release.
+ * Releases the lock, or gives up the token's place or reservation. An heir is not notified, since it asks right behind
+ * the release.
  *
- * Parameters: key, token, its id, the id of the heir or an empty text, channel, timeout.
+ * Parameters, with their names in the statement:
+ * - $1 `id`: the key of the lock
+ * - $2 `mine`: the token
+ * - $3 `place`: the id of the token
+ * - $4 `heir`: the id of the heir, or an empty text
+ * - $5 `channel`: the channel of the table, to which all watching stores listen
+ * - $6: the longest wait for a locked row
+ *
+ * Steps:
+ * 1. `asked` names the parameters, and reads the server's clock.
+ * 2. `held` locks the row, and reads its `holder`.
+ * 3. `live` drops the expired holders and places, which leaves `sharers` and `places`.
+ * 4. `leaving` takes the token out of both, which leaves `others` and `behind`. An heir loses its place, too.
+ * 5. `settled` ends the token's exclusive lease or reservation, and reserves the lock for the heir if it is
+ *    `inherited`.
+ * 6. `calling` checks, unless an heir gets the lock, whether the first in the queue `fits` beside any other holders.
+ * 7. `called` adds the reservation for that token, if it fits.
+ * 8. `changed` writes the row.
+ * 9. `told` notifies the first process if it got the reservation or has moved up; after a reservation, two more.
+ *
+ * If there is neither an heir nor a queue, and the lock is `awaited`, the final SELECT announces the release on
+ * `channel`.
  *
  * Returns `ours`: whether the token held the lock.
  */

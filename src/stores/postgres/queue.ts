@@ -22,11 +22,13 @@ export function idOf(token: string): string {
   return sha256(token).slice(0, 32);
 }
 
-/** A place in a queue. The times are by the monotonic clock. */
+/** What this store knows of a waiting token. The times are by the monotonic clock. */
 interface Place {
   /** When to renew the place on the server. */
   readonly renewAt: number;
-  /** Until then, the token counts as the first, and only tries to take a lock that is reserved for it. */
+  /**
+   * Until this time, the token counts as the first in the queue, and only tries to take a lock that is reserved for it.
+   */
   readonly firstUntil: number;
   /** When the lease of the holder, or a reservation, expires. */
   readonly freeAt: number;
@@ -63,7 +65,7 @@ export class Queue {
    * Passes the lock from one token to another, or takes up a reservation.
    *
    * @param from the token that holds the lock, or the reservation as it is in the table.
-   * @param id the id of the other token, if it may overtake the queue.
+   * @param id the id of the token in `to`, if it may overtake the queue.
    * @returns the fence; undefined: nothing has changed.
    */
   async pass(key: string, from: string, to: Successor, id = ''): Promise<number | undefined> {
@@ -80,7 +82,9 @@ export class Queue {
   }
 
   /**
-   * @param patience see `acquire` in the contract of stores; 0: the caller does not wait.
+   * Takes the lock, or else takes or keeps a place in its queue.
+   *
+   * @param patience within how many milliseconds the caller will ask again; 0: the caller does not wait.
    * @param mailbox the channel on which this store is notified. Undefined: the caller polls. Then the store first reads
    * the queue, which writes nothing, and goes on only if the token may be able to take the lock.
    */
@@ -104,7 +108,8 @@ export class Queue {
       const [seen] = await this.#table.run('readPlace', key, idOf(token));
       if (seen) return this.#refused(request, { ...seen, kept: 2 * patience }, known.renewAt);
     }
-    // A process that polls renews its place after `patience`, when it next asks: at most `2 * patience` later.
+    // The place of a process that polls is due for renewal after `patience`. The request that renews it may come up to
+    // `2 * patience` later, since each refusal gives that time as `placeFor`.
     const keptFor = mailbox ? patience : 3 * patience;
     const row = await this.#takeOrJoin(request, keptFor, mailbox ?? nobody);
     if (booleanColumn(row?.granted)) return this.#granted(request, numberOf(row?.fence));

@@ -68,7 +68,7 @@ class PendingRelease {
 
 export class Relay {
   readonly #timeout: number;
-  /** By the key of the lock. */
+  /** The latest release in flight, by the key of the lock. */
   readonly #pending = new Map<string, PendingRelease>();
   #waiting = 0;
 
@@ -84,8 +84,8 @@ export class Relay {
 
   /** Resolves to whether the lock was held. */
   async release(key: string, handover: Handover): Promise<boolean> {
-    // This release may give up a place for which the previous one reserves the lock. On another connection it might
-    // overtake that, and the lock would be reserved for a token that has left.
+    // A releases the lock and reserves it for B, while B stops waiting and sends a release, too. On another connection,
+    // B's release might overtake A's, and the lock would be reserved for a token that has left.
     const previous = this.#pending.get(key);
     const release = async () => {
       if (previous) await this.#waitFor(previous.settled());

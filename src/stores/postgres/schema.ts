@@ -9,7 +9,7 @@ const names = /^([\w$-]{1,63}\.)?[A-Za-z_][A-Za-z0-9_]{0,62}$/;
 /**
  * Puts the name in quotation marks, so that its case counts.
  *
- * @param owner what the message of an error calls the owner of the option.
+ * @param callee the function or class that was given the name, for the message of an error.
  * @throws TypeError or RangeError for an invalid name.
  */
 export function quotedTable(callee: string, table: string): string {

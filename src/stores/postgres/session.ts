@@ -15,7 +15,7 @@ export interface ListenerEvents {
   heard(payload: string): void;
   /** The connection has ended. */
   lost(): void;
-  /** The client has reconnected by itself. Notifications of the meantime are lost. */
+  /** The client has reconnected by itself. Notifications that were sent while it was away are lost. */
   resumed(): void;
 }
 
@@ -23,7 +23,7 @@ export type OpenListener = (events: ListenerEvents) => ListenerConnection;
 
 export interface ListenerConfig {
   readonly open: OpenListener;
-  /** The first is for this store alone. */
+  /** The channels to listen to. Only this store listens to the first, its mailbox. */
   readonly channels: readonly [mailbox: string, ...others: string[]];
   /** Sends a notification over the connections that the store uses for its requests. */
   notify(channel: string, payload: string): Promise<unknown>;
@@ -108,7 +108,7 @@ export class Session {
   }
 
   #lost(): void {
-    // Until then, the first check fails and closes the connection.
+    // If the connection is lost while it opens, the first check fails and closes it.
     if (!this.isVerified) return;
     this.#end(this.#mayBeBroken);
     this.#events.lost();

@@ -40,15 +40,19 @@ const statements = {
 
 type Operation = keyof typeof statements;
 
-/** All other operations take the key of a lock as their first value. */
+/** The operations that concern no single lock. All others take the key of a lock as their first value. */
 const keyless: readonly Operation[] = ['notify', 'sweep'];
 
-/** How often a rolled-back statement is sent between two pauses. If it paused each time, others would keep overtaking it. */
+/**
+ * How often a rolled-back statement is sent between two pauses. With a pause each time, other statements would keep
+ * overtaking it.
+ */
 const sendsPerPause = 50;
 
 /**
- * How long the server waits for a locked row at a time, in milliseconds. See `LockedRows`. The more rows are locked, the
- * shorter the wait, so that together they leave the connections free for other locks.
+ * How long the server waits for a locked row at a time, in milliseconds, before `LockedRows` repeats the statement. The
+ * more statements are `waiting` for rows, the shorter the wait, so that together they leave the connections free for
+ * other locks.
  */
 const rowWaitBeside = (waiting: number) => Math.max(25, Math.round(250 / Math.max(1, waiting)));
 
@@ -56,10 +60,10 @@ export class Table {
   readonly lockedRows: LockedRows;
   readonly #query: PostgresQuery;
   readonly #name: string;
-  /** For each operation, in milliseconds. */
+  /** The time limit for each operation, in milliseconds. */
   readonly #timeout: number;
   readonly #texts = new Map<string, string>();
-  /** When a statement was last rolled back after many attempts, by the monotonic clock. */
+  /** When a statement was last rolled back after it had been sent many times, by the monotonic clock. */
   #starvedAt = -Infinity;
 
   /** @throws TypeError or RangeError for an invalid name. */
@@ -70,14 +74,17 @@ export class Table {
     this.lockedRows = new LockedRows(isRowLocked, timeout, rowWaitBeside(0));
   }
 
-  /** See `obstacle` of a store. */
+  /** Why requests may get no answer: constant rollbacks, or a locked row. Undefined if neither was seen lately. */
   get obstacle(): string | undefined {
     return clock.monotonic() < this.#starvedAt + 1_000
       ? 'the server keeps rolling statements back; set the isolation level to read committed'
       : this.lockedRows.obstacle;
   }
 
-  /** Repeats a statement that the server has rolled back, until the time limit. */
+  /**
+   * Sends an operation's statement, with `values` as $1, $2 and so on, followed by `lock_timeout`. Repeats the
+   * statement while the server rolls it back, until the time limit.
+   */
   async run(operation: Operation, ...values: string[]): Promise<readonly Row[]> {
     const end = clock.monotonic() + this.#timeout;
     const send = this.#sender(operation, values);
@@ -99,7 +106,9 @@ export class Table {
     if (!rolledBack.has(state)) throw error;
   }
 
-  /** Runs in a transaction of the caller, through `query`, which may return rows in any form. */
+  /**
+   * Passes a lock to another token in a transaction of the caller, through `query`, which may return rows in any form.
+   */
   async pass(query: Query, ...values: string[]): Promise<boolean> {
     return columnOf(await query(pass(this.#name), values)).length === 1;
   }
@@ -107,7 +116,7 @@ export class Table {
   /**
    * Returns a function that sends the statement, unless the transaction that blocked it last time still has the row.
    * Each statement that gives up on a row leaves an error in the server's log. If the row passes from one transaction
-   * to the next, the statement must be sent, or it would never get its turn.
+   * to the next, the statement must be sent, or it would never get the row.
    */
   #sender(operation: Operation, values: string[]): () => Promise<unknown> {
     const key = keyless.includes(operation) ? undefined : values[0];

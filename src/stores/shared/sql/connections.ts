@@ -1,16 +1,16 @@
-/** Connections to a server that has vanished or become read-only, as after a failover. */
+/** How the SQL stores reach their server: through the pool of `openStore`, a single connection, or a query function. */
 import { reasonOf } from '../../../base/errors.js';
 
 /** How a store sends its statements. */
 export interface Access<Ask> {
   readonly query: Ask;
-  /** Why requests may get no answer, if the client can tell; see `obstacle` of a store. */
+  /** Why requests may get no answer, if the client can tell. The text is added to the error of a timeout. */
   obstacle(): string | undefined;
   /** How many statements can run at once. Undefined: unknown. */
   readonly connections?: number | undefined;
 }
 
-/** The pool that `openStore` passes to a store: see `Pool`. It limits the time of statements, and replaces connections. */
+/** The `Pool` that `openStore` passes to a store. It limits the time of statements, and replaces connections. */
 export interface OwnPool<Client> {
   use<T>(work: (client: Client) => Promise<T>, timeout?: number): Promise<T>;
   readonly capacity: number;
@@ -31,7 +31,10 @@ export function accessToOwnPool<Ask>(pool: OwnPool<unknown>, query: Ask): Access
   };
 }
 
-/** Leaves one connection for renewals and releases. The pools of most clients have ten by default. */
+/**
+ * How many attempts may be in flight at once. Leaves one connection for renewals and releases. The pools of most
+ * clients have ten by default.
+ */
 export function attemptsFor({ connections = 10 }: Pick<Access<unknown>, 'connections'>): number {
   return Math.max(1, connections - 1);
 }

@@ -1,7 +1,7 @@
 /**
- * Waits for rows that a transaction has locked, as `recordIn` does with the row of its period. A statement that waits in
- * the server occupies a connection, which other locks need. So the server gives up early, and the statement is repeated
- * here, with pauses, until the store's `timeout`.
+ * Waits for rows that a transaction has locked, as `recordIn` does with the row of its period. A statement that waits
+ * in the server occupies a connection, which other locks need. So the server gives up early, and the statement is
+ * repeated here, with pauses, until the store's `timeout`.
  */
 import { clock, pause } from '../../../base/clock.js';
 import { growingPauses } from '../../../base/pauses.js';
@@ -33,14 +33,20 @@ export class LockedRows {
     return this.#waiting;
   }
 
-  /** See `obstacle` of a store. The core's time limit may run out just after that of the statement. */
+  /**
+   * Names a locked row as the reason why requests get no answer, unless the server is stalled. It still does so for a
+   * second after a statement has given up, since the request's time limit may run out just after the statement's.
+   */
   get obstacle(): string | undefined {
     if (this.#stalls.isStalled) return undefined;
     const isLocked = this.#waiting > 0 || clock.monotonic() < this.#gaveUpAt + 1_000;
     return isLocked ? 'an open transaction has locked a row of the table' : undefined;
   }
 
-  /** Rejects with the error of the server if the row is still locked after the timeout. */
+  /**
+   * Sends a statement, and repeats it while its row is locked. Rejects with the error of the server if the row is still
+   * locked after the timeout.
+   */
   async send<T>(statement: () => Promise<T>): Promise<T> {
     const end = clock.monotonic() + this.#timeout;
     try {

@@ -1,4 +1,7 @@
-/** Notices statements that get no answer. A stalled server also keeps rows locked and pools busy, which are then not the cause. */
+/**
+ * Notices statements that get no answer. A stalled server also keeps rows locked and pools busy, and an error message
+ * should then blame neither.
+ */
 import { clock } from '../../../base/clock.js';
 
 export class Stalls {
@@ -12,11 +15,12 @@ export class Stalls {
     this.#overdueAfter = overdueAfter;
   }
 
+  /** Whether a statement in flight is overdue, or the last statement to end was overdue and failed. */
   get isStalled(): boolean {
     return this.#hasLastFailedLate || this.#isOverdue(this.#inFlight[0] ?? Infinity);
   }
 
-  /** Settles as `answer` does. */
+  /** Counts a statement as in flight until its `answer` settles, and passes that result on. */
   async watch<T>(answer: Promise<T>): Promise<T> {
     const sentAt = clock.monotonic();
     this.#inFlight.push(sentAt);
