@@ -9,7 +9,7 @@ export interface Item {
   readonly casUniq: string;
 }
 
-/** The server takes a longer expiry time, in seconds, for a date (protocol.txt, "Expiration times"). */
+/** The longest lifetime in seconds. The server reads a larger number as a date (protocol.txt, "Expiration times"). */
 export const maxSeconds = 30 * 24 * 3_600;
 
 /**
@@ -46,9 +46,11 @@ export class Items {
   }
 
   /**
-   * Like `get`, for a holder whose lease ends if the item `lock` is missing. On a shared connection, an empty reply may be
-   * a cache miss of the application, and so may the next one. So a `cas` must confirm it: a cache gets
-   * NOT_FOUND far less often.
+   * Resolves to the items that exist, by key, for a holder whose lease ends if the item `lock` is missing.
+   *
+   * On a connection that the application uses too, an empty reply may belong to a cache miss of the application, and so
+   * may the reply to a second read. So a `cas` must confirm that the lock is missing: the application's commands get
+   * its reply, NOT_FOUND, far less often.
    */
   getHeld(lock: string, keys = [lock]): Promise<Record<string, Item>> {
     return this.#read(keys, lock);
@@ -75,15 +77,18 @@ export class Items {
    * Writes an item if it has not changed since it was `seen`, or does not exist if `seen` is undefined. Resolves to
    * false otherwise, even if this process itself has changed the item, for example by a renewal.
    *
-   * @param lifetime in seconds; see `expired`.
+   * @param lifetime in seconds, or `expired` to delete the item.
    */
   put(key: string, value: string, lifetime: number, seen?: Item): Promise<boolean> {
     return replyIs('STORED', this.#put(key, value, lifetime, seen));
   }
 
   /**
-   * Like `put`, for a grant or a renewal. STORED names no key, so on a shared connection only the item itself proves the
-   * write. If this resolves to false, the item may have been written nevertheless.
+   * Writes the token into a lock, for a grant or a renewal. The lock must be unchanged since it was `seen`, or missing
+   * if `seen` is undefined. If this resolves to false, the token may have been written nevertheless.
+   *
+   * The reply STORED names no key, so on a shared connection it may belong to a write of the application. There, this
+   * reads the lock again to prove the write.
    */
   async hold(key: string, token: string, lifetime: number, seen?: Item): Promise<boolean> {
     const write = this.#put(key, token, lifetime, seen);
@@ -93,7 +98,7 @@ export class Items {
     return lock?.value === token && lock.casUniq !== seen?.casUniq;
   }
 
-  /** Writes an item in any case. */
+  /** Writes an item, whether or not it exists or has changed. */
   async set(key: string, value: string, lifetime: number): Promise<boolean> {
     return replyIs('STORED', this.#write('set', key, value, lifetime));
   }
@@ -132,7 +137,7 @@ function checkItems(read: Exchange, items: Record<string, Item>, keys: string[])
   }
 }
 
-/** Rejects unless the reply is STORED, or one of the command's refusals. */
+/** Whether the reply to a write is `expected`. Rejects unless the reply is STORED, or one of the command's refusals. */
 async function replyIs(expected: string, write: Exchange): Promise<boolean> {
   let reply: unknown;
   try {

@@ -16,8 +16,8 @@ const inherited: ReadonlySet<string> = new Set(Object.getOwnPropertyNames(Object
 
 /**
  * Returns prefix + name if Memcached allows that as a key: at most 250 bytes, no spaces, no control characters
- * (protocol.txt, "Keys"). Otherwise the SHA-256 of the name replaces it, and also if the name itself looks like a
- * SHA-256 or is `inherited`.
+ * (protocol.txt, "Keys"). Otherwise returns prefix + the SHA-256 of the name. A name is also hashed if it looks like a
+ * SHA-256 itself, or if its key would be a property of every object, such as `constructor`.
  */
 export function lockKey(prefix: string, name: string): string {
   const key = prefix + name;
@@ -33,7 +33,7 @@ export function ownerKey(prefix: string, id: string): string {
 
 /**
  * Returns the key of the queue for the lock with the key `lock`. It contains a pilcrow: the keys of locks are ASCII, so
- * no lock has the same key. The pilcrow is two bytes in UTF-8, for which a hash gives up two digits.
+ * no lock has the same key. The pilcrow is two bytes in UTF-8, so a hashed name drops two digits to fit.
  */
 export function queueKey(prefix: string, lock: string): string {
   const name = lock.slice(prefix.length);

@@ -23,8 +23,8 @@ export class MemoryStore implements LockStore {
   readonly timeout: number;
   readonly ordered = true;
   /**
-   * By name: all locks that are held or wanted, and some that have expired. An object, not a Map:
-   * `lease/local-locks.ts` says why.
+   * By name: all locks that are held or wanted, and some that have expired. This is an object because a long-lived Map
+   * that changes with each lease is slow: it allocates a new table now and then, and V8 keeps the old tables alive.
    */
   readonly #locks: Record<string, QueuedLock> = Object.create(null);
   #count = 0;

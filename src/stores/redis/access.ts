@@ -6,14 +6,14 @@ export type Evaluate = (script: string, keys: string[], args: string[]) => Promi
 
 export interface RedisAccess {
   readonly evaluate: Evaluate;
-  /** Absent: every request sends the full text of its script. */
+  /** Runs a script by its SHA-1. Without this member, every request sends the full text of its script. */
   readonly evaluateDigest?: Evaluate;
   readonly openSubscriber: OpenSubscriber;
   /** Whether the subscriber and the scripts always use the same server, so not in a cluster or behind Sentinel. */
   readonly hasOneServer: boolean;
-  /** Also true for a function, which does not tell. */
+  /** True for a client of a cluster, and for a command function, since the store cannot see where that sends. */
   readonly mayBeCluster?: boolean;
-  /** True for a function: it may choose the database by the async context of its caller. */
+  /** True for a command function, which may choose the database by the async context of its caller. */
   readonly dependsOnCaller?: boolean;
   /** The database that each script must select, because the client may be in another one without knowing it. */
   databaseToSelect?(): number | undefined;
@@ -21,7 +21,7 @@ export interface RedisAccess {
    * Gets the store a new connection, because the server of the present one has become a replica. Clusters and
    * Sentinel do not need this, since they tell their clients about the new master.
    *
-   * @throws an Error if the client is set not to reconnect. It names the setting.
+   * @throws an Error if the client is set not to reconnect. The message names the setting.
    */
   reconnect(): Promise<unknown>;
   /**

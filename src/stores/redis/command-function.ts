@@ -32,7 +32,7 @@ export function accessByFunction(send: RedisCommand): RedisAccess {
   };
 }
 
-/** Upstash's client quotes the whole request, with the text of the script. */
+/** Cuts the request out of an error. Upstash's client quotes all of it, with the text of the script. */
 function withoutRequest(error: unknown): unknown {
   const [reason, request] = reasonOf(error).split(', command was: ');
   return request === undefined ? error : new Error(reason);

@@ -6,14 +6,17 @@
 import { createHash } from 'node:crypto';
 import type { Script } from './scripts.js';
 
-/** Some servers that imitate Redis may allow SELECT to clients only. The script then trusts the connection. */
+/**
+ * Lua that selects the database, or ends the script with an error. Some servers that imitate Redis may allow SELECT to
+ * clients only. The script then trusts the connection.
+ */
 const select = (database: number) => `local refusal = redis.pcall('SELECT', '${database}').err
 if refusal and not string.find(refusal, 'not allowed from script') then
   return redis.error_reply('ERR the client cannot select database ${database}: ' .. refusal)
 end
 `;
 
-/** For each script, by database. */
+/** The variants of each script that begin with a SELECT, by the number of the database. */
 const variants = new Map<Script, Script[]>();
 
 export function inDatabase(script: Script, database: number): Script {

@@ -28,7 +28,7 @@ const confirmationTimeout = 5_000;
 
 interface Channel {
   subscribers: number;
-  /** The last change of the subscription. The next one waits for it, since GLIDE may reorder two that are in flight. */
+  /** The last change of the subscription. The next change waits for it, since GLIDE may reorder changes in flight. */
   changed: Promise<unknown>;
 }
 

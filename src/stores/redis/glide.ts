@@ -95,6 +95,7 @@ const shortestPause = 100;
 const longestPause = 5_000;
 
 interface Probes {
+  /** The probe that was queued last. The next probe waits for it. */
   last: Promise<unknown>;
   /** By key: the probes that have not begun. */
   readonly waiting: Map<string, Promise<boolean>>;
@@ -113,8 +114,9 @@ async function earlierCommandsSettled(client: GlideClient, key: string): Promise
 }
 
 /**
- * Sends one probe after another: in an outage, more and more commands time out, and all their probes at once would flood
- * the client. Each is sent only once, since the next one may be for another server of a cluster.
+ * Sends a probe once the client's earlier probes have ended: in an outage, more and more commands time out, and all
+ * their probes at once would flood the client. A failed probe is not repeated here, since the next probe may be for
+ * another server of a cluster.
  */
 function queueProbe(client: GlideClient, key: string): Promise<boolean> {
   const probes = probesOf.get(client) ?? { last: Promise.resolve(), waiting: new Map() };
@@ -131,7 +133,7 @@ function queueProbe(client: GlideClient, key: string): Promise<boolean> {
   return result;
 }
 
-/** Resolves to true if the command was answered, or the connection is gone. */
+/** Sends a script that does nothing. Resolves to true if it was answered, or the connection is gone. */
 async function probe(client: GlideClient, key: string): Promise<boolean> {
   try {
     await client.customCommand(['EVAL', 'return 1', '1', key]);

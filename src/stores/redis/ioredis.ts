@@ -90,11 +90,14 @@ interface Selecting {
   readonly options: { readonly db?: number | string };
   /** Undocumented: the state of the connection, which follows `select()`. */
   readonly condition?: { readonly select?: number | string } | null;
-  /** Undocumented: the same of the last connection, while the client reconnects. The client then returns to it. */
+  /** Undocumented: the state of the previous connection, while the client reconnects. It returns to that database. */
   readonly prevCondition?: Selecting['condition'];
 }
 
-/** Returns undefined for a client that only uses database 0. It needs no right to SELECT. */
+/**
+ * The database that each script must select. Undefined for a client that only uses database 0, so that its user needs
+ * no right to SELECT.
+ */
 function databaseToSelect({ options, condition, prevCondition }: Selecting): number | undefined {
   const configured = Number(options.db) || 0;
   const selected = Number((prevCondition ?? condition)?.select ?? configured) || 0;
@@ -103,7 +106,7 @@ function databaseToSelect({ options, condition, prevCondition }: Selecting): num
 
 type Command = 'eval' | 'evalsha';
 
-/** Commands of the same tick leave in shared packets. */
+/** Sends scripts with the socket corked, so that commands of the same tick leave in shared packets. */
 function corked(client: IoredisClient): (command: Command) => Evaluate {
   return (command) => (script, keys, args) => {
     if (client.stream) corkForNow(client.stream);
@@ -142,7 +145,7 @@ interface Reconnecting {
   disconnect(reconnect: true): void;
 }
 
-/** Does what the client does by itself if its `reconnectOnError` returns true. */
+/** Drops the connection and connects again, as the client itself does if its `reconnectOnError` returns true. */
 function reconnect(client: Reconnecting): void {
   if (client.isCluster) return;
   if (typeof client.options.retryStrategy !== 'function') {

@@ -13,12 +13,18 @@ export function fenceKey(key: string): string {
   return `\0${key}`;
 }
 
-/** The keys of a lock's queue. For the same reasons, they begin with four to seven NULs. */
+/**
+ * The keys of a lock's queue. Leading NULs keep them in the lock's slot of a cluster. They begin with four to seven
+ * NULs, so they never equal the key of a lock or a fence, which begins with three at most.
+ */
 export function queueKeys(key: string): [queue: string, places: string] {
   return [`\0\0\0\0${key}`, `\0\0\0\0\0${key}`];
 }
 
-/** The key of a shared lock's holders. For the same reasons, it begins with eight NULs or ten. */
+/**
+ * The key of a shared lock's holders. Leading NULs keep it in the lock's slot of a cluster. It begins with eight NULs
+ * or ten, so it never equals the key of a lock, a fence or a queue, which begins with seven at most.
+ */
 export function holdersKey(key: string): string {
   return `\0\0\0\0\0\0\0\0${key}`;
 }

@@ -84,13 +84,14 @@ local function tidy()
 end`;
 
 /**
- * For shared locks.
+ * Keeps the holders of a shared lock.
  *
  * `count` removes expired holders with their owners, and returns how many are left, including reservations.
  *
- * `settle` sets the lock's key to expire with the last holder, or deletes it if there is none. `joins` adds a holder
- * for `life` milliseconds. The lock is written before the new holder: if the script fails in between, no holder is left
- * whose lock others could take. If the lock's key was deleted or evicted, the earlier holders have lost it, and are removed.
+ * `settle` sets the lock's key to expire with the last holder, or deletes it if there is none. If a token or a
+ * reservation `joins`, it becomes a holder for `life` milliseconds. The lock is written before the new holder: if the
+ * script fails in between, no holder is left whose lock others could take. If the lock's key was deleted or evicted,
+ * the earlier holders have lost the lock, and are removed.
  *
  * If `lock` is `>shared` but `holders` is empty, the lock has holders that this script cannot see, and it must not
  * take, change or delete the lock. This happens if one process sets a prefix in its client, and another one sets the
@@ -122,14 +123,14 @@ end`;
  * `tell` publishes to a mailbox after how many milliseconds to ask, and for which lock. It returns the number of
  * receivers. A place without a mailbox belongs to a process that polls: it is not told, and counts as reached.
  *
- * `callNext` reserves the lock for the first place in the queue, if it may hold the lock now, and wakes its process. Two
- * processes behind it are told to ask later, in case the first one is dead (see `alarms` in `queue-policy.ts`).
+ * `callNext` reserves the lock for the first place in the queue, if it may hold the lock now, and wakes its process.
+ * Two processes behind it are told to ask later, in case the first one is dead (see `alarms` in `queue-policy.ts`).
  *
  * - `!` before a mailbox means that its subscriber is on this server. If nobody receives the message, the process is
  *   dead: its place is removed, and the next one is called.
  * - If the user has no right to publish, the lock is not reserved, since the process would not learn of it.
- * - `isNew` says that this place has just become the first. If the lock is still held, its process is woken
- *   nevertheless, to learn how long the holder lives.
+ * - `isNew` says that the first place has only just moved to the front. If the lock is still held, its process is
+ *   woken nevertheless, to learn how long the holder lives.
  *
  * `callNext` returns false if there is no process to wake.
  *

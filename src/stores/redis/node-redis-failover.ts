@@ -14,7 +14,7 @@ type RunScript = (
   options: { keys: string[]; arguments: string[] },
 ) => Promise<unknown>;
 
-/** The part of a client of a single server that this needs. */
+/** The part of a client of a single server that a failover needs. */
 interface Client extends EventEmitter {
   readonly options?: {
     readonly database?: number;
@@ -90,7 +90,7 @@ class Failover extends EventEmitter {
 
 const failovers = new WeakMap<object, Failover>();
 
-/** All stores of a client share one duplicate. */
+/** Returns the client's only `Failover`, so that all stores of the client share one duplicate. */
 export function failoverOf(client: object): Failover {
   const failover = failovers.get(client) ?? new Failover(client as Client | Pool);
   failovers.set(client, failover);
@@ -98,8 +98,8 @@ export function failoverOf(client: object): Failover {
 }
 
 /**
- * Asks the server, since the options of a client do not show a later `select()`. Undefined before Redis 6.2, or if the
- * user may not ask.
+ * Asks the server which database the client is in, since the client's options do not show a later `select()`. Resolves
+ * to undefined before Redis 6.2, or if the user may not ask.
  */
 async function databaseOf(client: Client): Promise<number | undefined> {
   const ask = () => client.sendCommand(['CLIENT', 'INFO']);
@@ -108,7 +108,7 @@ async function databaseOf(client: Client): Promise<number | undefined> {
   return match ? Number(match[1]) : undefined;
 }
 
-/** The duplicate never reconnects: the next refused write opens another one. */
+/** Connects a duplicate of the client to `database`. It never reconnects: the next refused write opens a new one. */
 async function openDuplicate(client: Client, database: number): Promise<Client> {
   const { socket, database: configured = 0 } = client.options ?? {};
   const duplicate = client.duplicate({
@@ -132,7 +132,10 @@ async function close(client: Client): Promise<void> {
   if (client.isOpen) await (client.close?.() ?? client.quit()).catch(() => {});
 }
 
-/** No command of the application is in flight on a connection that the pool has lent to the store. */
+/**
+ * Borrows each connection of the pool, and drops it. That fails no command of the application, since none is in flight
+ * on a borrowed connection.
+ */
 async function reconnectPool(pool: Pool): Promise<void> {
   checkCanReconnect(pool);
   await Promise.allSettled(
@@ -141,8 +144,8 @@ async function reconnectPool(pool: Pool): Promise<void> {
 }
 
 /**
- * Has the server close the connection, so that the client reconnects; its own `quit()` would close it for good. The
- * PING fails when the client notices. From then on, the client queues commands for the next connection.
+ * Has the server close the connection, so that the client reconnects; the client's own `quit()` would close it for
+ * good. The PING fails when the client notices. From then on, the client queues commands for the next connection.
  */
 async function dropConnection(client: Client): Promise<void> {
   await Promise.allSettled([client.sendCommand(['QUIT']), client.sendCommand(['PING'])]);

@@ -1,12 +1,12 @@
 /**
  * Keeps requests out of the handshake of node-redis. On a new connection, the client sends its queued commands right
  * behind SELECT, without waiting for the reply. If the server refuses SELECT, it runs them in database 0, where the
- * locks of the client's own database look free. A script cannot select that database, as it does for ioredis: node-redis
- * does not show which one it uses after a `select()`.
+ * locks of the client's own database look free. A script cannot select that database, as it does for ioredis:
+ * node-redis does not show which database it uses after a `select()`.
  */
 import { clock } from '../../base/clock.js';
 
-/** The part of a client of a single server that this needs. */
+/** The part of a client of a single server that `afterHandshake` needs. */
 export interface ServerClient {
   eval(script: string, options: { keys: string[]; arguments: string[] }): Promise<unknown>;
   readonly isOpen?: boolean;
@@ -21,7 +21,7 @@ export interface ServerClient {
  * If the connection is lost before the client has written the request, it is sent behind the next handshake after all.
  * Its reply then counts only if that handshake succeeds.
  *
- * @param keys of the request. Some proxies refuse a script without keys.
+ * @param keys the keys of the request, which the waiting script names too. Some proxies refuse a script without keys.
  */
 export function afterHandshake(
   client: ServerClient,
@@ -38,11 +38,14 @@ function isConnecting({ isOpen, isReady }: ServerClient): boolean {
   return isOpen === true && isReady === false;
 }
 
-/** The replies to the handshake have arrived, but the client needs this turn of the event loop to look at them. */
+/**
+ * Rejects if the server has refused the handshake. Its replies have already arrived, but the client needs the rest of
+ * this iteration of the event loop to look at them.
+ */
 async function handshakeAccepted(client: ServerClient): Promise<void> {
   await new Promise<void>((resolve) => clock.setTimer(resolve, 0));
   if (client.isReady) return;
-  // With this code, `dlock --wait` goes on.
+  // With this code, `dlock --wait` keeps waiting.
   throw Object.assign(new Error('the server has refused the new connection'), {
     code: 'ECONNRESET',
   });

@@ -21,9 +21,9 @@ export interface RedisClient {
   readonly isReady?: boolean;
   /** Returns the same client with other options for its commands; since node-redis 5. */
   withCommandOptions?(options: { timeout: number }): Pick<RedisClient, 'eval' | 'evalSha'>;
-  /** Only clusters have it. */
+  /** Never called: the store recognises a cluster by this method. */
   getMasters?(): unknown;
-  /** Only clients of Sentinel have it. */
+  /** Never called: the store recognises a client of Sentinel by this method. */
   getSentinelNode?(): unknown;
 }
 
@@ -85,7 +85,7 @@ function evaluatorsOf(client: RedisClient): Evaluators {
       const send: Send = (sender) => sender[command](script, { keys, arguments: args });
       if (failover.substitute) return send(failover.substitute);
       const direct = () => send(client.isReady ? unlimited : client);
-      // A cluster of Redis has only database 0. The further ones that Valkey 9 allows are not guarded.
+      // A cluster of Redis has only database 0. The further databases that Valkey 9 allows are not guarded.
       if (client.getMasters) return direct();
       if (client.getSentinelNode) return throughSentinel(client as Sentinel, keys, direct);
       if (Object(client).execute) return throughPool(client as Pool, keys, send);
@@ -109,11 +109,17 @@ function throughPool(pool: Pool, keys: string[], send: Send): Promise<unknown> {
 }
 
 interface Sentinel extends RedisClient {
-  /** Undocumented. Commands that begin before `use` has ended get the same client. If `use` fails, it is repeated. */
+  /**
+   * Undocumented. Lends the client of the master to `use`. Commands that begin before `use` has ended get the same
+   * client. If `use` fails, the sentinel calls it again.
+   */
   _execute?<T>(isReadOnly: false, use: (master: ServerClient) => Promise<T>): Promise<T>;
 }
 
-/** Sends by the sentinel's own command, too. That repeats a failed request itself, so `use` must not fail. */
+/**
+ * Calls `send` once the client of the master has finished its handshake. `send` uses the sentinel's own command, which
+ * repeats a failed request. `_execute` would repeat it as well, so its callback must not reject.
+ */
 async function throughSentinel(
   sentinel: Sentinel,
   keys: string[],
@@ -151,7 +157,7 @@ function createSubscriber(client: RedisClient, events: SubscriberEvents): Subscr
   let connecting: Promise<unknown> | undefined;
   return {
     async connect() {
-      // As soon as the client is ready, another connection replaces this one.
+      // Never connect while the client is offline: as soon as it is ready, another connection replaces this one.
       if (client.isReady === false && hasOneServer(client)) await new Promise(() => {});
       connecting = connection.connect().finally(() => {
         connecting = undefined;
@@ -172,8 +178,8 @@ function createSubscriber(client: RedisClient, events: SubscriberEvents): Subscr
 }
 
 /**
- * Resolves once the current attempt to connect has succeeded or failed. If a client of node-redis is closed during an
- * attempt, it connects nevertheless and leaks the connection.
+ * Resolves once the client has connected, or has failed to. If a client of node-redis is closed while it is connecting,
+ * it connects nevertheless and leaks the connection.
  */
 function connectedOrFailed(
   connection: RedisSubscriberClient,

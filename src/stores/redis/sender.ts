@@ -80,12 +80,12 @@ export class ScriptSender {
   }
 
   /**
-   * Reconnects the client, once for all requests that fail within a second: others may use the client too, and it may
-   * be set to use this replica.
+   * Reconnects the client, once for all requests that fail within a second: the application may use the client too, and
+   * may have pointed it at a replica, so that reconnecting never helps.
    */
   #reconnect(): Promise<unknown> {
     const now = clock.monotonic();
-    // If the client is connecting, another store that uses it has just done this. Do not interrupt it.
+    // If the client is connecting, another store that uses it has just reconnected it. Do not interrupt that.
     if (now >= this.#nextReconnection && this.#access.isConnected() !== false) {
       this.#reconnection = this.#access.reconnect();
       this.#nextReconnection = now + reconnectionInterval;
@@ -99,12 +99,12 @@ export function isAboutKeys(error: unknown): boolean {
   return /NOPERM.*key|slot|same (node|server|shard)/i.test(`${Object(error).message}`);
 }
 
-/** Whether `send` retries after this error, if it has the time. */
+/** Whether `ScriptSender.send` retries after this error, if it has the time. */
 export function isTemporary(error: unknown): boolean {
   return reasonToRetry(error) !== undefined;
 }
 
-/** Adds a remedy to an error of the client, if there is one. */
+/** Adds advice to the message of a CROSSSLOT error. Returns any other error as it is. */
 function withRemedy(error: unknown): unknown {
   if (error instanceof Error && error.message.startsWith('CROSSSLOT')) {
     error.message +=

@@ -2,7 +2,8 @@
  * Receives the wake-ups of a store, on one connection for all its locks, which is open while anything is watched.
  *
  * A release that hands the lock to the next process in the queue wakes only that process, by the mailbox: a channel of
- * its store alone. If nobody is in the queue, the release is published on the channel of the lock, to all who watch it.
+ * its store alone. If the queue is empty, the release is published on the channel of the lock, which wakes every
+ * process that watches the lock.
  */
 import { within } from '../../base/time-limit.js';
 import { type Wake, Watchers } from '../shared/watchers.js';
@@ -33,9 +34,9 @@ export type OpenSubscriber = (events: SubscriberEvents) => SubscriberConnection;
 
 /** The subscription to a watched channel. It may outlive connections. */
 interface Subscription {
-  /** Resolves once the server has confirmed it, on the connection that is then in use. */
+  /** Resolves once the server has confirmed the subscription, on the connection that is then in use. */
   readonly confirmed: Promise<unknown>;
-  /** Makes `confirmed` end as the request does. Only the first call counts. */
+  /** Resolves or rejects `confirmed` with the outcome of `request`. Only the first call counts. */
   readonly settle: (request: Promise<unknown>) => void;
 }
 
@@ -46,16 +47,17 @@ function newSubscription(): Subscription {
 }
 
 export class RedisSubscriber {
+  /** The channel on which scripts wake this store alone. */
   readonly mailbox: string;
   readonly #open: OpenSubscriber;
   readonly #watchers = new Watchers();
-  /** By watched channel. */
+  /** The subscription to each watched channel. */
   readonly #subscriptions = new Map<string, Subscription>();
   /** By channel: an UNSUBSCRIBE in flight. A new subscription to the channel waits for it. */
   readonly #unsubscriptions = new Map<string, Promise<unknown>>();
   readonly #timeout: number;
   #connection: SubscriberConnection | undefined;
-  /** Resolves once the connection has its mailbox. Never settles if it is closed before. */
+  /** Resolves once the connection has subscribed to the mailbox. Never settles if the connection is closed first. */
   #connected = Promise.resolve();
   /** Whether the server has confirmed the subscription to the mailbox on this connection. */
   #hasMailbox = false;
@@ -105,14 +107,15 @@ export class RedisSubscriber {
 
   /**
    * Subscribes once the connection is `ready`. Resolves after the answer, whatever it is. If another connection has
-   * taken over, this does nothing, since that one subscribes to all watched channels.
+   * taken over, this does nothing, since the new connection subscribes to all watched channels.
    */
   #subscribeOn(
     connection: SubscriberConnection,
     channel: string,
     ready: Promise<void>,
   ): Promise<void> {
-    // Later, the channel may have another subscription: its last watcher has left, and a new one has come.
+    // Look the subscription up before waiting. Meanwhile its last watcher may leave and a new watcher come, whose
+    // subscription this request must not settle.
     const subscription = this.#subscriptions.get(channel);
     const subscribe = async () => {
       await ready;
