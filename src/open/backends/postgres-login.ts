@@ -54,31 +54,45 @@ export class PostgresLogin {
   /** @param newSocket returns a socket for each try, and closes the previous socket. */
   async logIn(newSocket: () => Socket): Promise<Client> {
     const options = this.#settings.readTls();
-    const first = clock.monotonic() < this.#swappedUntil ? 1 : 0;
+    const first = this.#firstChoice();
     for (let choice = first, others = options.length - 1; ; ) {
       const ssl = options[choice] ?? false;
       const socket = newSocket();
       const isOptional = ssl && options.length > 1;
       const stream = isOptional ? await this.#preferTls(socket, ssl) : socket;
-      const isSecure = isOptional ? stream instanceof TLSSocket : ssl !== false;
+      const sslForPg = !isOptional && ssl;
+      const isSecure = usesTls(stream, sslForPg);
       // The types of pg know only a function, which it takes from version 8.9 on.
-      const client = this.#create({ ssl: !isOptional && ssl, stream: stream as never });
+      const client = this.#create({ ssl: sslForPg, stream: stream as never });
       try {
         await client.on('error', () => socket.destroy()).connect();
-        if (choice !== first) this.#swappedUntil = clock.monotonic() + choice * refusedFor;
-        this.#isSecure = isSecure;
+        this.#rememberLogin(choice, first, isSecure);
         return client;
       } catch (error) {
-        // Poolers such as PgBouncer refuse this setting.
-        if (this.#lockTimeout && reasonOf(error).includes('lock_timeout')) {
+        if (this.#isLockTimeoutRefused(error)) {
           this.#lockTimeout = undefined;
           continue;
         }
-        const hasNoTls = ssl && !isSecure;
-        if (Object(error).code !== notAllowed || hasNoTls || others-- === 0) throw error;
+        if (!mayOtherChoiceWork(error, ssl, isSecure) || others-- === 0) throw error;
         choice = 1 - choice;
       }
     }
+  }
+
+  /** The index of the TLS option to try first: the second option, if the server has recently refused the first. */
+  #firstChoice(): number {
+    return clock.monotonic() < this.#swappedUntil ? 1 : 0;
+  }
+
+  /** Notes that the TLS option with the index `choice` has worked, in a login that began with the index `first`. */
+  #rememberLogin(choice: number, first: number, isSecure: boolean): void {
+    if (choice !== first) this.#swappedUntil = clock.monotonic() + choice * refusedFor;
+    this.#isSecure = isSecure;
+  }
+
+  /** Poolers such as PgBouncer refuse a login that sets `lock_timeout`. */
+  #isLockTimeoutRefused(error: unknown): boolean {
+    return Boolean(this.#lockTimeout) && reasonOf(error).includes('lock_timeout');
   }
 
   #create(more: ClientConfig): Client {
@@ -100,6 +114,20 @@ export class PostgresLogin {
     );
     return alreadyConnected(secure);
   }
+}
+
+/** Whether a login is encrypted: either the stream has TLS already, or pg will negotiate it. */
+function usesTls(stream: Socket, sslForPg: Ssl): boolean {
+  return stream instanceof TLSSocket || sslForPg !== false;
+}
+
+/**
+ * Whether a failed login may succeed with the other TLS option, because `pg_hba.conf` requires or forbids TLS. If the
+ * server has no TLS, both options lead to the same plain login.
+ */
+function mayOtherChoiceWork(error: unknown, ssl: Ssl, isSecure: boolean): boolean {
+  const hasNoTls = ssl && !isSecure;
+  return Object(error).code === notAllowed && !hasNoTls;
 }
 
 /** Makes `connect` only emit its event, since pg connects each socket that it gets, and waits for that event. */
