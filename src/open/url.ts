@@ -68,20 +68,50 @@ export interface StoreUrl {
   readonly others: readonly [name: string, value: string][];
 }
 
+/** The parts of a URL, still percent-encoded. A missing part is empty. */
+type UrlParts = Readonly<Record<'user' | 'secret' | 'hosts' | 'path' | 'query', string>>;
+
 const grammar =
   /^[a-z+]+:\/\/(?:(?<user>[^:/?#]*)(?::(?<secret>[^/?#]*))?@)?(?<hosts>[^@/?#]*)(?:\/(?<path>[^@?#]*))?(?:\?(?<query>[^#]*))?#?$/i;
 
 /** @throws UsageError, whose message shows nothing that may be part of a password. */
 export function readUrl(url: string, scheme: Scheme): StoreUrl {
-  const { names, form, port, isList, isPortless, path: allowed = /^$/, socket } = scheme;
-  const malformed = `the URL of the store is not of the form ${form}`;
+  // PostgreSQL's default port comes from PGPORT. If that is invalid, it is reported before any mistake in the URL.
+  const { port, path: allowed = /^$/ } = scheme;
+  const parts = splitUrl(url, scheme);
+  const { user, secret, path, query } = parts;
+  const read = readParameters(query, scheme);
+  const { hostList, socketPath } = locateServer(parts, read.parameters, scheme);
+  const defaultPort = Number(read.parameters.port ?? port ?? 1);
+  const hosts =
+    hostList === '' ? [] : hostList.split(',').map((host) => readHost(host, defaultPort));
+  checkHosts(hosts, read.parameters, scheme);
+  const address = socketPath === undefined ? hosts[0] : { path: socketPath };
+  const isValid =
+    (socketPath === undefined || socketPath.startsWith('/')) &&
+    allowed.test(path) &&
+    defaultPort > 0;
+  if (!address || !isValid) throw new UsageError(malformed(scheme));
+  const username = user && { username: decoded(user) };
+  const password = secret && { password: decoded(secret) };
+  const credentials = { ...username, ...password };
+  const paths = { path: decoded(path), segments: path.split('/').map(decoded) };
+  return { scheme: scheme.names[0], credentials, hosts, address, ...paths, ...read };
+}
+
+function malformed({ form }: Scheme): string {
+  return `the URL of the store is not of the form ${form}`;
+}
+
+/** @throws UsageError if a character such as `@` or `?` leaves it unclear where a part ends. */
+function splitUrl(url: string, scheme: Scheme): UrlParts {
   const unencoded = new UsageError(
-    `${malformed}; in a password or a path, @ is written %40, / %2F, # %23 and ? %3F`,
+    `${malformed(scheme)}; in a password or a path, @ is written %40, / %2F, # %23 and ? %3F`,
   );
   const parts = grammar.exec(url)?.groups;
   if (!parts) throw unencoded;
-  const { user = '', secret = '', path = '', query = '' } = parts;
-  // Such an @ usually ends a password that has a ? in it.
+  const { user = '', secret = '', hosts = '', path = '', query = '' } = parts;
+  // An @ in the query usually ends a password that has a ? in it.
   if (query.includes('@') && !(scheme.passesOthers && parts.path !== undefined)) throw unencoded;
   // The prefix, or another parameter, would silently become a part of the value before it.
   if (/\?prefix=|(^|&)prefix=[^&]*\?/.test(query)) {
@@ -89,35 +119,45 @@ export function readUrl(url: string, scheme: Scheme): StoreUrl {
       'the URL of the store has a second ?; write & between parameters, as in ?name=value&prefix=shop:',
     );
   }
-  const read = readParameters(query, scheme);
-  const named = port === undefined ? `/${decoded(path)}` : read.parameters[socket ?? ''];
-  const fallback = parts.hosts || named ? '' : (scheme.host ?? '');
-  const [list, file] = fallback.startsWith('/') ? ['', fallback] : [parts.hosts || fallback, named];
-  const defaultPort = Number(read.parameters.port ?? port ?? 1);
-  const hosts = list === '' ? [] : list.split(',').map((host) => readHost(host, defaultPort));
+  return { user, secret, hosts, path, query };
+}
+
+/** Returns the hosts and the socket that the URL names. If it names neither, returns the scheme's default. */
+function locateServer(
+  { hosts, path }: UrlParts,
+  parameters: StoreUrl['parameters'],
+  scheme: Scheme,
+): { hostList: string; socketPath: string | undefined } {
+  const socketPath =
+    scheme.port === undefined ? `/${decoded(path)}` : parameters[scheme.socket ?? ''];
+  if (hosts || socketPath) return { hostList: hosts, socketPath };
+  const fallback = scheme.host ?? '';
+  if (fallback.startsWith('/')) return { hostList: '', socketPath: fallback };
+  return { hostList: fallback, socketPath };
+}
+
+/** @throws UsageError for more hosts than the scheme takes, or a port that the scheme or a parameter contradicts. */
+function checkHosts(
+  hosts: readonly Host[],
+  parameters: StoreUrl['parameters'],
+  scheme: Scheme,
+): void {
+  const { names, port, isList, isPortless } = scheme;
   if (hosts.length > 1 && !isList && scheme.ifSeveralHosts) {
     throw new UsageError(`a ${names[0]}:// URL names one server; ${scheme.ifSeveralHosts}`);
   }
   // psql and pg use the parameter, and other clients the port behind the host.
-  if (read.parameters.port !== undefined && hosts.some((host) => host.port !== defaultPort)) {
+  if (
+    parameters.port !== undefined &&
+    hosts.some((host) => host.port !== Number(parameters.port))
+  ) {
     throw new UsageError(
       'the URL of the store has one port behind the host, and another in the parameter port; remove one of them',
     );
   }
-  const mostHosts = port === undefined ? 0 : isList ? Infinity : 1;
-  const address = file === undefined ? hosts[0] : { path: file };
-  const isValid =
-    hosts.length <= mostHosts &&
-    (file === undefined || file.startsWith('/')) &&
-    allowed.test(path) &&
-    defaultPort > 0 &&
-    !(isPortless && hosts.some((host) => host.port !== port));
-  if (!address || !isValid) throw new UsageError(malformed);
-  const username = user && { username: decoded(user) };
-  const password = secret && { password: decoded(secret) };
-  const credentials = { ...username, ...password };
-  const paths = { path: decoded(path), segments: path.split('/').map(decoded) };
-  return { scheme: names[0], credentials, hosts, address, ...paths, ...read };
+  const maxHosts = port === undefined ? 0 : isList ? Infinity : 1;
+  const hasForbiddenPort = isPortless && hosts.some((host) => host.port !== port);
+  if (hosts.length > maxHosts || hasForbiddenPort) throw new UsageError(malformed(scheme));
 }
 
 function readHost(text: string, defaultPort: number): Host {
@@ -136,24 +176,14 @@ function readParameters(
   query: string,
   scheme: Scheme,
 ): Pick<StoreUrl, 'prefix' | 'parameters' | 'skipped' | 'others'> {
-  const { names, honoured = '', hidden = '', skipped = '', refused = {}, passesOthers } = scheme;
+  const { names, honoured = '', hidden = '', skipped = '', passesOthers } = scheme;
   const known = `${scheme.hasPrefix ? 'prefix' : ''} ${honoured} ${hidden}`.trim().split(/\s+/);
   const parameters: Record<string, string> = {};
   const ignored: string[] = [];
   const others: [string, string][] = [];
   const folded = (name: string) => (passesOthers ? name.toLowerCase() : name);
   for (const pair of query.split('&').filter(Boolean)) {
-    const [, name, value] = /^([\w-]{1,40})=(.*)$/.exec(pair) ?? [];
-    const mayBeEmpty = passesOthers || name === 'prefix';
-    if (name === undefined || value === undefined || !(value || mayBeEmpty)) {
-      throw new UsageError(
-        'the parameters in the URL of a store are not of the form name=value; in a password, ? is written %3F',
-      );
-    }
-    const [, remedy] = Object.entries(refused).find(([key]) => key === pair || key === name) ?? [];
-    if (remedy !== undefined) {
-      throw new UsageError(`dlock cannot honour ${name} in ${names[0]}:// URLs: ${remedy}`);
-    }
+    const [name, value] = readPair(pair, scheme);
     const isName = (each: string) => folded(each) === folded(name);
     const knownName = ['prefix', ...known].find(isName);
     if (knownName === 'prefix' && 'prefix' in parameters)
@@ -169,6 +199,27 @@ function readParameters(
   }
   const { prefix, ...rest } = parameters;
   return { prefix, parameters: rest, skipped: ignored, others };
+}
+
+/**
+ * Splits `name=value`, without decoding the value.
+ *
+ * @throws UsageError if the pair is malformed, or the scheme refuses it.
+ */
+function readPair(pair: string, scheme: Scheme): [name: string, value: string] {
+  const { names, refused = {}, passesOthers } = scheme;
+  const [, name, value] = /^([\w-]{1,40})=(.*)$/.exec(pair) ?? [];
+  const mayBeEmpty = passesOthers || name === 'prefix';
+  if (name === undefined || value === undefined || !(value || mayBeEmpty)) {
+    throw new UsageError(
+      'the parameters in the URL of a store are not of the form name=value; in a password, ? is written %3F',
+    );
+  }
+  const [, remedy] = Object.entries(refused).find(([key]) => key === pair || key === name) ?? [];
+  if (remedy !== undefined) {
+    throw new UsageError(`dlock cannot honour ${name} in ${names[0]}:// URLs: ${remedy}`);
+  }
+  return [name, value];
 }
 
 /**
