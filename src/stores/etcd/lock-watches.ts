@@ -5,7 +5,7 @@
  */
 import { outsideCallers } from '../../base/context.js';
 import { within } from '../../base/time-limit.js';
-import { alarms } from '../shared/queue-policy.js';
+import { backupWaiterDelays } from '../shared/queue-policy.js';
 import { type Wake, Watchers } from '../shared/watchers.js';
 import type { Gateway } from './gateway.js';
 import { idAt, type LockKeys } from './keys.js';
@@ -110,7 +110,7 @@ export class LockWatches {
       // A release has reserved the lock for a waiter further ahead, which may be dead. So the release has written into
       // this place after how many milliseconds to ask.
       const after = Number(pair.value);
-      place.ahead = alarms.indexOf(after);
+      place.ahead = backupWaiterDelays.indexOf(after);
       // Starts counting the reservation's time, so that it has expired when the caller asks.
       this.#reservations.timeLeft({ key: lock, modRevision: pair.modRevision });
       this.#watchers.wake(lock, { token, after });

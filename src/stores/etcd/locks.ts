@@ -1,6 +1,6 @@
 /** Takes, extends and releases locks. Each change of a lock is one transaction. */
 import { BusyError } from '../shared/busy.js';
-import { alarms, reservationTtl } from '../shared/queue-policy.js';
+import { backupWaiterDelays, reservationTtl } from '../shared/queue-policy.js';
 import type { Json, Pair } from './answers.js';
 import type { Gateway } from './gateway.js';
 import { idAt, idOf, isReservation, type LockKeys, reservationFor } from './keys.js';
@@ -189,7 +189,7 @@ export class Locks {
 
   /** Reads the first place, and the places of the backup waiters, which ask in case the first process is dead. */
   async #readQueue(keys: LockKeys): Promise<readonly Pair[]> {
-    const does = [operation.first(keys.queue, 1 + alarms.length)];
+    const does = [operation.first(keys.queue, 1 + backupWaiterDelays.length)];
     const { results } = await transact(this.#access.gateway, { does }, 'repeatable');
     return results[0] ?? [];
   }
@@ -217,7 +217,7 @@ export class Locks {
     const otherwise = [
       operation.remove(keys.place(token)),
       operation.read(keys.lock),
-      operation.first(keys.queue, 1 + alarms.length),
+      operation.first(keys.queue, 1 + backupWaiterDelays.length),
     ];
     const when = next
       ? queue.map(({ key, createRevision }) => compare.created(key, createRevision))
@@ -226,7 +226,7 @@ export class Locks {
       ? [
           operation.put(keys.lock, reservationFor(idAt(next.key)), `${lease}`),
           operation.remove(next.key),
-          ...behind.map(({ key }, rank) => operation.replace(key, `${alarms[rank]}`)),
+          ...behind.map(({ key }, rank) => operation.replace(key, `${backupWaiterDelays[rank]}`)),
         ]
       : [operation.remove(keys.lock)];
     let outcome: Outcome;

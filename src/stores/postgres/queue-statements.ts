@@ -19,7 +19,7 @@
  * The times in `queue` and `holders` are in milliseconds since 1970, by the clock of the server.
  */
 import {
-  alarms,
+  backupWaiterDelays,
   backupWaiterOffset,
   maxRankFactor,
   reservationTtl,
@@ -123,8 +123,8 @@ changed AS (
 ),
 told AS (
   SELECT pg_notify(places -> rank ->> 3, ms || ' ' || encode(id, 'hex')) AS told
-  FROM changed, LATERAL (VALUES (0, 0), (1, ${alarms[0]}),
-    (nullif(greatest(least(jsonb_array_length(places) - 1, ${backupWaiterOffset + 1}), 1), 1), ${alarms[1]})) AS alarms(rank, ms)
+  FROM changed, LATERAL (VALUES (0, 0), (1, ${backupWaiterDelays[0]}),
+    (nullif(greatest(least(jsonb_array_length(places) - 1, ${backupWaiterOffset + 1}), 1), 1), ${backupWaiterDelays[1]})) AS alarms(rank, ms)
   WHERE (fits OR moved AND rank = 0) AND places -> rank IS NOT NULL
 )`;
 

@@ -9,7 +9,7 @@
  * Every script has `call`, which aborts the script if a command fails, and `try`, which continues. Commands on the
  * queue use `try`: a user without the right to them can still acquire and release locks, but in no fixed order.
  */
-import { alarms, backupWaiterOffset, reservationTtl } from '../shared/queue-policy.js';
+import { backupWaiterDelays, backupWaiterOffset, reservationTtl } from '../shared/queue-policy.js';
 
 /**
  * `lifetime` returns the remaining life of the lock's key in milliseconds, at least 1; or 0 if it never expires.
@@ -124,7 +124,7 @@ end`;
  * receivers. A place without a mailbox belongs to a process that polls: it is not told, and counts as reached.
  *
  * `callNext` reserves the lock for the first place in the queue, if it may hold the lock now, and wakes its process.
- * Two processes behind it are told to ask later, in case the first one is dead (see `alarms` in `queue-policy.ts`).
+ * Two processes behind it are told to ask later, in case the first one is dead.
  *
  * - `!` before a mailbox means that its subscriber is on this server. If nobody receives the message, the process is
  *   dead: its place is removed, and the next one is called.
@@ -158,7 +158,7 @@ local function callNext(isNew)
   if heard == 0 and string.sub(mailbox, 1, 1) == '!' then return callNext(isNew) end
   reserve(place, limit)
   local behind = try('ZRANGE', queue, 0, ${backupWaiterOffset})
-  if #behind > 0 then tell(select(3, read(behind[1])), ${alarms[0]}) end
-  if #behind > 1 then tell(select(3, read(behind[#behind])), ${alarms[1]}) end
+  if #behind > 0 then tell(select(3, read(behind[1])), ${backupWaiterDelays[0]}) end
+  if #behind > 1 then tell(select(3, read(behind[#behind])), ${backupWaiterDelays[1]}) end
   return true
 end`;

@@ -11,7 +11,7 @@ export const reservationTtl = 1_000;
  * reservation has expired by then. The first backup is the next in the queue. The second is further back, since
  * neighbours may have died together.
  */
-export const alarms = [reservationTtl + 50, 2 * reservationTtl + 50] as const;
+export const backupWaiterDelays = [reservationTtl + 50, 2 * reservationTtl + 50] as const;
 /** The second backup waiter is the last in the queue, but at most this many places behind the first backup. */
 export const backupWaiterOffset = 15;
 
