@@ -58,7 +58,7 @@ describe('--break', { concurrency: 3 }, () => {
   test('--force frees a quorum whose votes are split between a dead holder and a break', async () => {
     const urls = [fileStore(), fileStore(), fileStore()];
     for (const [index, token] of ['broken', 'a'.repeat(32)].entries()) {
-      await using member = await openStore(`${urls[index]}`);
+      await using member = await openStore(`${urls[index]}`, options);
       await member.acquire('import', token, 3_600_000);
     }
     const how = { store: urls.join() };
@@ -73,7 +73,7 @@ describe('--break', { concurrency: 3 }, () => {
     await using down = await startRedis();
     await down.kill();
     const urls = [fileStore(), fileStore(), down.url];
-    await using member = await openStore(`${urls[0]}`);
+    await using member = await openStore(`${urls[0]}`, options);
     await member.acquire('import', 'a'.repeat(32), 3_600_000);
     const forced = await dlock(['--break', '--force', 'import'], { store: urls.join() });
     assert.equal(forced.exitCode, 0, `${forced.stderr}`);

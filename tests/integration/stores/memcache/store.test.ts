@@ -117,7 +117,9 @@ describe('memcached: items and keys', () => {
     using client = connect(server.address, { cmdTimeout: 60_000 });
     const store = new MemcacheStore(client, { timeout: 60_000 });
     const names = randomNames(2_000);
-    const leases = await Promise.all(names.map((name) => tryAcquire(store, name)));
+    // A renewal would add a key for the owner.
+    const options = { ttl: '5m', renew: false };
+    const leases = await Promise.all(names.map((name) => tryAcquire(store, name, options)));
     assert.ok(leases.every((lease) => lease !== null));
     const keys = await allKeys(server.address);
     assert.equal(keys.length, 2_000);
@@ -178,7 +180,7 @@ describe('memcached: failures', { concurrency: true }, () => {
     ]);
     using client = connect(server.address);
     const store = new MemcacheStore(client);
-    const lease = await tryAcquire(store, 'import', { ttl: 60_000 });
+    const lease = await tryAcquire(store, 'import', { ttl: '5m', renew: false });
     assert.ok(lease);
     const token = 'a'.repeat(32);
     let full = false;
