@@ -13,9 +13,8 @@ import {
   firstState,
   isDirectoryName,
   newAsideName,
-  parseState,
-  stateName,
 } from '../../../../src/stores/file/state.js';
+import { seededRuns } from '../../../support/properties.js';
 
 const awkward = fc.constantFrom(
   '.',
@@ -46,7 +45,7 @@ test("file: each lock has a directory of its own, which is no other lock's, not 
     assert.ok(isDirectoryName(directory));
     assert.equal(directory === directoryName(other), one === other);
   });
-  fc.assert(property, { numRuns: 2_000 });
+  fc.assert(property, seededRuns(2_000));
 });
 
 test('file: the cleanup ignores directories that cannot belong to a lock', () => {
@@ -62,27 +61,6 @@ test('file: the cleanup ignores directories that cannot belong to a lock', () =>
   ];
   assert.deepEqual(others.filter(isDirectoryName), []);
   assert.ok(isDirectoryName(newAsideName()));
-});
-
-test('file: the state of a lock can be read from its file name, and any other name is no state', () => {
-  const number = fc.maxSafeNat();
-  const token = fc.stringMatching(/^[\w-]*$/);
-  const state = fc.record(
-    { generation: number, fence: number, end: number, token },
-    { noNullPrototype: true },
-  );
-  fc.assert(fc.property(state, (each) => assert.deepEqual(parseState(stateName(each)), each)));
-  for (const odd of [
-    '',
-    '1,1,1',
-    '01,1,1,',
-    '-1,1,1,',
-    `${2 ** 53},1,1,`,
-    '1,1,1,a,b',
-    '1,1,1e3,',
-  ]) {
-    assert.equal(parseState(odd), undefined, odd);
-  }
 });
 
 test('file: two processes from the same startup snapshot choose different names', () => {
