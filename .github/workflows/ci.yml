@@ -18,6 +18,7 @@ permissions:
 
 env:
   DLOCK_TEST_REQUIRE_SERVERS: 1
+  # This also gives the property tests a new seed. To repeat a run, set the DLOCK_FUZZ_SEED that the log shows.
   DLOCK_ALL_CASES: ${{ inputs.all-cases && '1' || '' }}
 
 jobs:

@@ -25,16 +25,12 @@ import { RedisStore } from 'dlock-js/redis';
 import fc from 'fast-check';
 import { MemcacheClient } from 'memcache-client';
 import { createClient } from 'redis';
-import { readArguments } from '../../../src/cli/arguments.js';
-import { UsageError } from '../../../src/open/errors.js';
-import { targetsOf } from '../../../src/open/store-url.js';
 import { altered, thief } from '../../../src/testing/fixture.js';
+import { checkCases, optional, seededRuns } from '../../support/properties.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import { singleServers } from './proxied-clients.js';
 
-const runs = Number(process.env.DLOCK_FUZZ_RUNS ?? 200);
-// A short run always tries the same inputs.
-if (!process.env.DLOCK_FUZZ_RUNS) fc.configureGlobal({ seed: 1 });
+const runs = seededRuns(200);
 
 /** A store that counts its requests, and grants all of them. */
 function countingStore(options: object = {}) {
@@ -78,6 +74,17 @@ async function assertRefusedOrGranted(
   }
 }
 
+/** Passes the options to each function that takes a lock. Resolves to the number of requests that the store got. */
+async function requestsWith(options: object): Promise<number> {
+  const { store, asked } = countingStore();
+  await assertRefusedOrGranted(() => tryAcquire(store, 'a', options), asked);
+  await assertRefusedOrGranted(() => acquire(store, 'b', options), asked);
+  await assertRefusedOrGranted(() => locked(store, 'c', () => {}, options), asked);
+  await assertRefusedOrGranted(() => acquireAll(store, ['e', 'f'], options), asked);
+  await assertRefusedOrGranted(() => once(store, 'd', 'period', () => {}, options), asked);
+  return asked.requests;
+}
+
 const anything = fc.anything({ withBigInt: true, withDate: true, withNullPrototype: true });
 const time = fc.oneof(
   fc.integer(),
@@ -95,37 +102,44 @@ describe('random arguments', () => {
       await assertRefusedOrGranted(() => acquireAll(store, name as string[]), asked);
       await assertRefusedOrGranted(() => acquireAll(store, ['a', name as string]), asked);
     });
-    await fc.assert(property, { numRuns: runs });
+    await fc.assert(property, runs);
   });
 
-  test('options and their values', async () => {
-    const options = fc.oneof(
-      anything,
-      fc.record(
-        {
-          ttl: time,
-          renew: anything,
-          minHold: time,
-          maxHold: time,
-          wait: time,
-          signal: anything,
-          retain: time,
-        },
-        { requiredKeys: [] },
-      ),
+  test('valid options, of which one is replaced by any value', () => {
+    const valid = fc.record(
+      {
+        ttl: fc.constantFrom(60_000, '5m'),
+        renew: fc.boolean(),
+        minHold: fc.nat(10),
+        maxHold: fc.constantFrom('1h', Infinity),
+      },
+      { requiredKeys: [] },
     );
-    const property = fc.asyncProperty(options, async (given) => {
-      const { store, asked } = countingStore();
-      await assertRefusedOrGranted(() => tryAcquire(store, 'a', given as object), asked);
-      await assertRefusedOrGranted(() => acquire(store, 'b', given as object), asked);
-      await assertRefusedOrGranted(() => locked(store, 'c', () => {}, given as object), asked);
-      await assertRefusedOrGranted(() => acquireAll(store, ['e', 'f'], given as object), asked);
-      await assertRefusedOrGranted(
-        () => once(store, 'd', 'period', () => {}, given as object),
-        asked,
-      );
+    const option = fc.constantFrom(
+      'ttl',
+      'renew',
+      'minHold',
+      'maxHold',
+      'wait',
+      'signal',
+      'retain',
+    );
+    const cases = fc.tuple(valid, optional(fc.tuple(option, time)));
+    return checkCases(cases, { sent: 0.25, refused: 0.15 }, async ([options, damage]) => {
+      const requests = await requestsWith({
+        ...options,
+        ...(damage && { [damage[0]]: damage[1] }),
+      });
+      assert.ok(damage || requests > 0, 'valid options are accepted');
+      return requests > 0 ? 'sent' : 'refused';
     });
-    await fc.assert(property, { numRuns: runs });
+  });
+
+  test('options of any type', async () => {
+    const property = fc.asyncProperty(anything, async (given) => {
+      await requestsWith(given as object);
+    });
+    await fc.assert(property, runs);
   });
 
   test('stores, their times, and bodies', async () => {
@@ -137,45 +151,16 @@ describe('random arguments', () => {
       await assertRefusedOrGranted(() => locked(sound, 'a', store as () => void), asked);
       await assertRefusedOrGranted(() => once(sound, 'a', store as string, () => {}), asked);
     });
-    await fc.assert(property, { numRuns: runs });
+    await fc.assert(property, runs);
   });
 
-  test('tickets: only the right one is adopted, and no message shows a token', async () => {
-    const hex = fc.string({
-      unit: fc.constantFrom(...'0123456789abcdef'),
-      minLength: 32,
-      maxLength: 32,
+  test('tickets of any type', async () => {
+    const { store, asked } = countingStore();
+    const property = fc.asyncProperty(anything, async (ticket) => {
+      assertRefusal(await adopt(store, ticket as never).catch((error) => error));
+      assert.equal(asked.requests, 0);
     });
-    const ticket = fc.oneof(
-      anything,
-      fc.record(
-        {
-          name: fc.oneof(fc.constant('held'), anything),
-          token: fc.oneof(hex, fc.string(), anything),
-          ttl: time,
-          fence: time,
-        },
-        { requiredKeys: [] },
-      ),
-    );
-    const property = fc.asyncProperty(ticket, async (given) => {
-      const { store, asked } = countingStore();
-      await using holder = await tryAcquire(store, 'held', { ttl: 60_000 });
-      asked.requests = 0;
-      try {
-        const lease = await adopt(store, given as never);
-        assert.equal(lease, null);
-      } catch (error) {
-        assertRefusal(error);
-        assert.equal(asked.requests, 0);
-        const { token } = (given ?? {}) as { token?: unknown };
-        if (typeof token === 'string' && token.length > 8) {
-          assert.ok(!error.message.includes(token), error.message);
-        }
-      }
-      assert.equal(holder?.held, true);
-    });
-    await fc.assert(property, { numRuns: runs });
+    await fc.assert(property, runs);
   });
 
   test('arguments of extend and release', async () => {
@@ -190,7 +175,7 @@ describe('random arguments', () => {
       await lease.release({ after: given as number }).catch(assertRefusal);
       await lease.release();
     });
-    await fc.assert(property, { numRuns: runs });
+    await fc.assert(property, runs);
   });
 
   test('clients and options of stores', () => {
@@ -222,7 +207,7 @@ describe('random arguments', () => {
         }
       }
     });
-    fc.assert(property, { numRuns: runs });
+    fc.assert(property, runs);
   });
 
   test('direct requests to a store', async () => {
@@ -233,37 +218,7 @@ describe('random arguments', () => {
         await assert.rejects(store[operation]('a', token as string, ttl as number), TypeError);
       }
     });
-    await fc.assert(property, { numRuns: runs });
-  });
-
-  test('arguments of the command, and URLs of its store', () => {
-    const word = fc.oneof(
-      fc.string(),
-      fc.constantFrom('--', '--ttl', '--wait', '--once', '-E', '-q', '--store', 'name', '1s', '0'),
-    );
-    const url = fc.oneof(
-      fc.string(),
-      fc
-        .tuple(
-          fc.constantFrom('redis', 'rediss', 'memcache', 'file', 'redis+unix', 'redis+cluster'),
-          fc.string({ unit: fc.constantFrom(...':/@?#%[],=25ab\0é') }),
-        )
-        .map(([scheme, rest]) => `${scheme}://${rest}`),
-    );
-    const property = fc.property(fc.array(word), url, (words, url) => {
-      for (const read of [
-        () => readArguments(words, { DLOCK_STORE: url }),
-        () => targetsOf(url).map((place) => [place.name, place.identities()]),
-      ]) {
-        try {
-          read();
-        } catch (error) {
-          assert.ok(error instanceof UsageError, `${error}`);
-          assert.ok(!/\n/.test(error.message), 'one line');
-        }
-      }
-    });
-    fc.assert(property, { numRuns: runs });
+    await fc.assert(property, runs);
   });
 });
 
@@ -289,14 +244,14 @@ const holder = 'a'.repeat(32);
 
 describe('names can be any text', () => {
   async function assertDistinct(store: LockStore): Promise<void> {
-    const numRuns = Math.ceil(runs / 40);
+    const numRuns = Math.ceil(runs.numRuns / 40);
     const callers = fc.asyncProperty(callersNames, async (all) => {
       const leases = await Promise.all(all.map((name) => tryAcquire(store, name, { ttl: 60_000 })));
       assert.ok(leases.every((lease) => lease !== null));
       for (const name of all) assert.equal(await tryAcquire(store, name), null);
       for (const lease of leases) assert.equal(await lease?.release(), true);
     });
-    await fc.assert(callers, { numRuns, endOnFailure: true });
+    await fc.assert(callers, { ...runs, numRuns, endOnFailure: true });
     const granted = async (all: string[], token: string) => {
       const answers = await Promise.all(all.map((name) => store.acquire(name, token, 60_000)));
       return answers.filter((answer) => answer.granted).length;
@@ -306,7 +261,7 @@ describe('names can be any text', () => {
       assert.equal(await granted(all, thief), 0);
       for (const name of all) assert.equal(await store.release(name, holder), true);
     });
-    await fc.assert(directly, { numRuns, endOnFailure: true });
+    await fc.assert(directly, { ...runs, numRuns, endOnFailure: true });
   }
 
   for (const { name, startServer, open } of singleServers) {

@@ -7,10 +7,7 @@ import { after, describe, test } from 'node:test';
 import { LeaseLostError, StoreError, tryAcquire } from 'dlock-js';
 import { FileStore } from 'dlock-js/file';
 import fc from 'fast-check';
-
-const runs = Number(process.env.DLOCK_FUZZ_RUNS ?? 20);
-// A short run always tries the same inputs.
-if (!process.env.DLOCK_FUZZ_RUNS) fc.configureGlobal({ seed: 1 });
+import { checkCases } from '../../support/properties.js';
 
 const root = await mkdtemp(join(tmpdir(), 'dlock-hostile-'));
 // Releases after a failed request are still repeated in the background.
@@ -28,46 +25,60 @@ async function storeAmong(files: string[]) {
   return { directory, lock, store: new FileStore(directory, { timeout: 30_000 }) };
 }
 
-const number = fc.oneof(
-  fc.nat().map(String),
-  fc.constantFrom(
-    '0',
-    '00',
-    '-1',
-    '1e9',
-    '0x10',
-    '1.5',
-    'NaN',
-    ' 1',
-    '9'.repeat(15),
-    '9'.repeat(60),
-  ),
+const numbers = fc.tuple(fc.nat(), fc.nat(), fc.nat());
+const wrongNumber = fc.constantFrom(
+  '',
+  '00',
+  '-1',
+  '1e9',
+  '0x10',
+  '1.5',
+  'NaN',
+  ' 1',
+  '1,1',
+  '9'.repeat(60),
 );
-const fileName = fc
+const foreignName = fc
   .oneof(
-    fc.string({ minLength: 1, maxLength: 60 }),
-    fc.tuple(number, number, number, fc.string({ maxLength: 40 })).map((parts) => parts.join(',')),
-    fc.constantFrom('.', '..', '.nfs0001', '.DS_Store', '1,1,1', ',,,', '1,1,1,', '1,1,1,a,b'),
+    fc.string({ minLength: 1, maxLength: 60 }).filter((name) => !/^\d+,/.test(name)),
+    fc
+      .tuple(numbers, fc.nat(2), wrongNumber)
+      .map(([fields, index, wrong]) => `${fields.map(String).with(index, wrong).join()},`),
+    fc.constantFrom('.nfs0001', '.DS_Store', '1,1,1', ',,,', '1,1,1,a,b'),
   )
   .filter((name) => !/[/\0]/.test(name) && name !== '.' && name !== '..');
+const directories = fc.record({
+  foreign: fc.array(foreignName, { minLength: 1, maxLength: 5 }),
+  state: fc.option(fc.record({ generation: fc.nat(), fence: fc.nat(), isHeld: fc.boolean() }), {
+    freq: 20,
+  }),
+});
 
 describe('file: foreign entries in the directory', () => {
-  test('in the directory of a lock: the result is an answer or a StoreError, never two holders', async () => {
-    const property = fc.asyncProperty(fc.array(fileName, { maxLength: 5 }), async (files) => {
-      const { store } = await storeAmong(files);
-      const first = await tryAcquire(store, 'import', { ttl: 60_000 }).catch(assertStoreError);
-      const second = await tryAcquire(store, 'import', { ttl: 60_000 }).catch(assertStoreError);
-      assert.ok(!first || !second, 'two leases are held at once');
-      if (!first) return;
-      await first.extend();
-      assert.equal(await first.release(), true);
-      const next = await tryAcquire(store, 'import');
-      assert.ok(next, 'the lock was released');
-      assert.ok(Number(next.fence) > Number(first.fence));
-      await next.release();
-    });
-    await fc.assert(property, { numRuns: runs });
-  });
+  test('in the directory of a lock: only the valid state counts, and there are never two holders', () =>
+    checkCases(
+      directories,
+      { granted: 0.2, refused: 0.2 },
+      async ({ foreign, state }) => {
+        const end = state?.isHeld ? Date.now() + 3_600_000 : 0;
+        const valid = state ? [`${state.generation},${state.fence},${end},${'a'.repeat(32)}`] : [];
+        const { store } = await storeAmong([...valid, ...foreign]);
+        const first = await tryAcquire(store, 'import', { ttl: 60_000 }).catch(assertStoreError);
+        const second = await tryAcquire(store, 'import', { ttl: 60_000 }).catch(assertStoreError);
+        assert.ok(!first || !second, 'two leases are held at once');
+        if (state?.isHeld) assert.equal(first, null);
+        else if (state) assert.ok(Number(first?.fence) > state.fence);
+        if (!first) return first === null ? 'refused' : 'failed';
+        await first.extend();
+        assert.equal(await first.release(), true);
+        const next = await tryAcquire(store, 'import');
+        assert.ok(next, 'the lock was released');
+        assert.ok(Number(next.fence) > Number(first.fence));
+        await next.release();
+        return 'granted';
+      },
+      220,
+    ));
 
   for (const odd of ['01,1,0,', `1,1,0${'0'.repeat(20)},`, `${2 ** 53 + 2},1,0,`]) {
     test(`a state named ${odd}, in a way that the library never writes, is ignored, and the store soon gives up`, async () => {

@@ -7,14 +7,11 @@ import { describe, test } from 'node:test';
 import { type Lease, type LockStore, StoreError, tryAcquire } from 'dlock-js';
 import fc from 'fast-check';
 import { eventually } from '../../../src/testing/fixture.js';
+import { seededRuns } from '../../support/properties.js';
 import type { Matcher } from '../../support/proxy/protocol.js';
 import { resp } from '../../support/proxy/resp.js';
 import { type HostileServer, type Hostility, startHostileServer } from './hostile-server.js';
 import { type ProxiedClient, singleServers } from './proxied-clients.js';
-
-const runs = Number(process.env.DLOCK_FUZZ_RUNS ?? 5);
-// A short run always tries the same inputs.
-if (!process.env.DLOCK_FUZZ_RUNS) fc.configureGlobal({ seed: 1 });
 
 const timeout = 150;
 const endless = 'x'.repeat(1_000_000);
@@ -134,8 +131,8 @@ function hostilities({ wrong, begun }: Target): Hostility[] {
   return [...whole, ...silent, ...cut];
 }
 
-/** A number as text: see {@link wrongReplies}. */
-const digits = /^\+-?\d+\r\n/;
+/** A number as text or as a big number, which can be a right answer. Clients end the line at the first CR. */
+const digits = /^[+(]-?\d+\r/;
 /** Two nulls of RESP 3. If nobody has asked for the second one, ioredis ends the process with a TypeError. */
 const twoNulls = /_.*_/s;
 
@@ -206,7 +203,7 @@ for (const kind of singleServers) {
           const property = fc.asyncProperty(madeUp, (hostility) =>
             assertWithstands(kind, server, operation, target, hostility),
           );
-          await fc.assert(property, { numRuns: runs });
+          await fc.assert(property, seededRuns(5));
         });
       }
     }

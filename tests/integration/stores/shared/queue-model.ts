@@ -11,6 +11,7 @@ import fc from 'fast-check';
 import { QueuedLock } from '../../../../src/stores/shared/cas/queued-lock.js';
 import { stagger } from '../../../../src/stores/shared/queue-policy.js';
 import { eventually } from '../../../../src/testing/fixture.js';
+import { seededRuns } from '../../../support/properties.js';
 
 export interface Subject {
   readonly name: string;
@@ -199,10 +200,8 @@ async function compare(subject: Subject, t: TestContext): Promise<void> {
   );
   const fixed = subject.follows === 'all' ? [...examples, ...examplesOfOrder] : examplesOfOrder;
   await fc.assert(agrees, {
-    numRuns: Number(process.env.DLOCK_FUZZ_RUNS ?? 60),
-    ...(!process.env.DLOCK_ALL_CASES && { seed: 1 }),
+    ...seededRuns(60),
     examples: fixed.map((script): [Step[]] => [script]),
-    includeErrorInReport: true,
   });
   const summary = `the server answered ${compared} of ${planned} steps in time`;
   t.diagnostic(summary);
