@@ -52,7 +52,7 @@ class Tries {
     this.#key = key;
   }
 
-  /** Sends the request of `own`. If it is refused or fails, `others` get the same outcome. */
+  /** Sends the request of `own`. `others` share its refusal, and also its error unless its caller has given up. */
   ask(own: Try, others?: readonly WaitingTry[]): Promise<Attempt> {
     const round = this.#round;
     const answer = own.send();

@@ -78,7 +78,7 @@ export function testStore(subject: StoreUnderTest): void {
     let fixture: StoreFixture;
     let keepAlive: NodeJS.Timeout | undefined;
     before(async () => {
-      // The timers of a lease do not keep the process alive, and neither do the connections of some clients.
+      // The timers of a lease do not keep the process alive, and `create` may wait for a client that does not either.
       keepAlive = setInterval(() => {}, 60_000);
       try {
         fixture = await create();

@@ -235,8 +235,8 @@ export class LocalQueue implements Successors, WaiterEvents {
     this.#isPassedOn = false;
     if (!outcome) {
       this.#place = undefined;
-      // The process was paused during the attempt. Earlier refusals no longer count, or an outage could be reported as
-      // "held".
+      // The process seems to have been paused during the attempt. Earlier refusals no longer count, or an outage could
+      // be reported as "held".
       this.#heldUntil = -Infinity;
       return;
     }

@@ -31,7 +31,7 @@ export const ensureWatched = [...ensure, { $set: { queue: { $ifNull: ['$queue', 
 /**
  * Gives the lock to a token if nobody holds it or waits for it.
  *
- * @param isWatched whether to mark the lock as watched if it is not free. A release may have removed the mark.
+ * @param isWatched whether to mark the lock as watched if it is not free. A release may have removed that flag.
  */
 export function takeIfFree(token: string, ttl: number, isWatched: boolean): object[] {
   // A missing field is less than any value.

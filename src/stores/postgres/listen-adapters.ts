@@ -96,7 +96,7 @@ export function listenerOfPostgresJs(
   };
 }
 
-/** Removes a listener from the records of postgres.js. After a reconnect, `unlisten` of version 3.4 fails to. */
+/** Removes a listener from the channels of postgres.js. After a reconnect, `unlisten` of version 3.4 fails to. */
 function removeListener(
   channels: Channels,
   names: readonly string[],

@@ -80,7 +80,10 @@ export class PostgresListener {
     return session;
   }
 
-  /** Reconnects until that succeeds. Wakes all watchers after each try, since they may have missed notifications. */
+  /**
+   * Reconnects until that succeeds, or no lock is watched any more. Wakes all watchers after each try, since they may
+   * have missed notifications.
+   */
   async #openAgain(): Promise<void> {
     for (;;) {
       await idlePause(this.#openAt - clock.monotonic());

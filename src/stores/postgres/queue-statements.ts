@@ -281,8 +281,8 @@ WHERE ${holderOf('row')} <> '' AND rest + ahead * ${stagger} > 0
  * 8. `changed` writes the row.
  * 9. `told` notifies the first process if it got the reservation or has moved up; after a reservation, two more.
  *
- * If there is neither an heir nor a queue, and the lock is `awaited`, the final SELECT announces the release on
- * `channel`.
+ * The final SELECT announces the release on `channel` if the token had a lease or a reservation, there is neither an
+ * heir nor a queue, and the lock is `awaited`.
  *
  * Returns `ours`: whether the token held the lock.
  */

@@ -171,7 +171,10 @@ const proxySymptom =
 const proxyHint =
   'if the URL names a proxy, use the address of Redis itself, since a proxy may not support TIME or SCAN';
 
-/** Throws the symptom and a hint if a proxy may have caused the error. Rethrows any other error unchanged. */
+/**
+ * Throws the symptom and a hint if a proxy may have caused the error. Rethrows any other error unchanged. The rest of
+ * the message is left out: `dlock` hides everything after "with args beginning with:", and would hide the hint, too.
+ */
 function rethrowWithProxyHint(error: unknown): never {
   const [symptom] = proxySymptom.exec(reasonOf(error)) ?? [];
   throw symptom ? new Error(`${symptom}; ${proxyHint}`, { cause: error }) : error;
