@@ -119,7 +119,13 @@ test('MySQL', async () => {
 
 test('PostgreSQL', async (t) => {
   const rules = join(folder, 'hba');
-  await writeFile(rules, 'host all postgres all trust\nhost all all all scram-sha-256\n');
+  const lines = [
+    'host all postgres all trust',
+    'host all worker all scram-sha-256',
+    'hostssl all encrypted all trust',
+    'hostnossl all plain all trust',
+  ];
+  await writeFile(rules, `${lines.join('\n')}\n`);
   await using server = await startPostgres(['-c', `hba_file=${rules}`]);
   const admin = new Client(server.url).on('error', () => {});
   await admin.connect();
@@ -172,6 +178,21 @@ test('PostgreSQL', async (t) => {
       assert.match(await attempt(`${otherUrl}?${full}`), otherName);
     });
   }
+
+  await t.test('pg_hba.conf requires or forbids TLS', async () => {
+    const refused = /no pg_hba.conf entry/;
+    for (const [user, accepted] of Object.entries<string[]>({
+      encrypted: ['prefer', 'allow', 'require'],
+      plain: ['prefer', 'allow', 'disable'],
+      unlisted: [],
+    })) {
+      await admin.query(`CREATE ROLE ${user} SUPERUSER LOGIN`);
+      const cases = ['prefer', 'allow', 'disable', 'require'].map(
+        (mode) => [`sslmode=${mode}`, accepted.includes(mode) ? ran : refused] as const,
+      );
+      await assertEach(server.url.replace('postgres@', `${user}@`), cases);
+    }
+  });
 
   await t.test('channel binding', async () => {
     await admin.query("CREATE ROLE worker SUPERUSER LOGIN PASSWORD 'swordfish'");
