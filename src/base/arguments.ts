@@ -86,7 +86,7 @@ export function checkOptions(callee: Callee, options: object, known: readonly st
   const isObject = typeof options === 'object' && options !== null;
   // Other libraries take a ttl here, some in seconds. The obvious repair, `{ ttl: 3600 }`, would mean 3.6 seconds.
   const requirement =
-    typeof options === 'number' && known.includes('ttl')
+    Number.isInteger(options) && known.includes('ttl')
       ? `be an object, such as { ttl: '${options}s' } for seconds or { ttl: ${options} } for milliseconds`
       : 'be an object';
   requirements(callee)(TypeError, isObject, 'The options', requirement, options);

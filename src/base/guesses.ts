@@ -4,7 +4,7 @@
 type Answers = Readonly<Record<string, string>>;
 
 const lockOptions: Answers = {
-  wait: 'wait timeout acquireTimeout lock_timeout retries retryCount retryDelay backoff attempts acquireAttemptsLimit',
+  wait: 'wait timeout waitTimeout acquireTimeout lock_timeout retries retryCount retryDelay backoff attempts acquireAttemptsLimit',
   ttl: 'duration lockDuration lockTimeout stale',
   limit: 'limit concurrency shared',
 };
@@ -49,6 +49,13 @@ export function meantOption(guess: string, known: readonly string[]): string | u
 
 /** Advice for a caller that has passed the option `guess` to a function that takes only the options `known`. */
 export function hintFor(guess: string, known: readonly string[]): string | undefined {
+  const withoutUnit = guess.replace(/_?(ms|secs?|seconds|minutes)$/i, '');
+  const hint = adviceOn(withoutUnit, known);
+  // A user who only renamed `ttlSeconds: 3600` would get 3.6 seconds.
+  return hint && withoutUnit !== guess ? `${hint} A number means milliseconds.` : hint;
+}
+
+function adviceOn(guess: string, known: readonly string[]): string | undefined {
   const isListed = [remedies, lockOptions].some((answers) => answerTo(guess, answers));
   const meant = meantOption(guess, known) ?? (isListed ? undefined : optionWithin(guess, known));
   if (meant) return `Did you mean "${meant}"?`;
@@ -62,7 +69,7 @@ export function hintFor(guess: string, known: readonly string[]): string | undef
 }
 
 /**
- * The option whose words the guess contains: `ttl` for `ttlMs`, but not for `throttle`. It is never `limit`, since a user
+ * The option whose words the guess contains: `ttl` for `lockTtl`, but not for `throttle`. It is never `limit`, since a user
  * who renamed `retryLimit: 3` to `limit: 3` would give the lock three holders.
  */
 function optionWithin(guess: string, known: readonly string[]): string | undefined {

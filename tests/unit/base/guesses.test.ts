@@ -29,7 +29,6 @@ test('a lock names the option that was meant', async () => {
 
 test('a guess that contains an option gets that option as its hint', async () => {
   const meanings = {
-    ttlMs: 'ttl',
     lockTTL: 'ttl',
     autoRenew: 'renew',
     maxWait: 'wait',
@@ -43,6 +42,14 @@ test('a guess that contains an option gets that option as its hint', async () =>
     );
   }
   assert.throws(() => scheduleWith(guessed('maxAttempts')), /Did you mean "attempts"\?$/);
+});
+
+test('a guess that ends with a unit also learns the unit of the right option', async () => {
+  const hint = /Did you mean "ttl"\? A number means milliseconds\.$/;
+  for (const guess of ['ttlMs', 'ttlSeconds', 'ttl_secs', 'lockTimeoutMs']) {
+    await assert.rejects(acquire(store, 'a', guessed(guess)), hint);
+    assert.throws(() => new MemoryStore(guessed(guess)), hint);
+  }
 });
 
 test('a contained option is not suggested where it would mislead', async () => {
