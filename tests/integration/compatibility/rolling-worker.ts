@@ -16,7 +16,7 @@ process.once('message', (message) => {
 });
 
 const store = await openStore(url, { ttl: '10s' });
-const job = schedule(store, 'job', '4s', (_, { period }) => log('run', period), {
+const job = schedule(store, 'job', '4s', (_, { time }) => log('run', time.getTime()), {
   attempts: 1,
   ttl: '2s',
 });

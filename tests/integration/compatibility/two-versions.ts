@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import type * as today from 'dlock-js';
 import { altered, eventually } from '../../../src/testing/fixture.js';
-import { Validity } from '../../../src/testing/timing.js';
+import { repeatIfLate, Validity } from '../../../src/testing/timing.js';
 
 /** The cases leave out what a store does not offer. */
 type Abilities = Readonly<Record<'hasFences' | 'canShare' | 'canCount' | 'keepsOrder', boolean>>;
@@ -30,10 +30,9 @@ export function testTwoVersions<Version extends typeof today>(
     assert.equal(await next?.release(), true);
   });
 
-  test('waiting processes are served in order, whatever their version', {
-    skip: !keepsOrder && 'the store keeps no order',
-  }, async () => {
-    const holder = await one.acquire(await open(one), name('wait'));
+  async function assertServedInOrder(): Promise<void> {
+    const lock = randomUUID();
+    const holder = await one.acquire(await open(one), lock);
     const served: number[] = [];
     const turns: Promise<void>[] = [];
     for (const [index, version] of [two, one, two].entries()) {
@@ -47,7 +46,7 @@ export function testTwoVersions<Version extends typeof today>(
           return attempt;
         },
       });
-      const waiting = version.acquire(line, name('wait'), { wait: 30_000 });
+      const waiting = version.acquire(line, lock, { wait: 30_000 });
       turns.push(
         waiting.then(async (lease) => {
           served.push(index);
@@ -59,8 +58,14 @@ export function testTwoVersions<Version extends typeof today>(
     const reservation = new Validity(1_000);
     await holder.release();
     await Promise.all(turns);
-    // A waiter that stalls misses its reservation.
-    assert.ok(`${served}` === '0,1,2' || reservation.mayHaveEnded, `${served}`);
+    reservation.expect(served, [0, 1, 2]);
+  }
+
+  test('waiting processes are served in order, whatever their version', {
+    skip: !keepsOrder && 'the store keeps no order',
+  }, async (t) => {
+    // If the machine stalls for a second, a waiting process misses its reservation, and the order proves nothing.
+    await repeatIfLate(assertServedInOrder, (error) => t.diagnostic(error.message));
   });
 
   test('a lease can be handed over to the other version', async () => {
