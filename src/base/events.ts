@@ -19,7 +19,10 @@ export interface DlockEvents {
    * the store, and for the answer.
    */
   granted: LeaseEvent & { ttl: number; waitedFor: number; latency: number };
-  /** Somebody else holds the lock; unless renewed, it expires in `retryAfter`. A waiting caller goes on waiting. */
+  /**
+   * Somebody else holds the lock; unless renewed, it expires in `retryAfter`. A waiting caller goes on waiting. If it has
+   * failed to join the store's queue, `retryAfter` can be 0.
+   */
   refused: LeaseEvent & { retryAfter: number | undefined; latency: number };
   /**
    * A caller stopped waiting without the lock: its `wait` ran out, its signal aborted (even during a single try), or
