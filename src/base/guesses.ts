@@ -4,7 +4,7 @@
 type Answers = Readonly<Record<string, string>>;
 
 const lockOptions: Answers = {
-  wait: 'wait timeout waitTimeout acquireTimeout lock_timeout retries retryCount retryDelay backoff attempts acquireAttemptsLimit',
+  wait: 'wait timeout waitTimeout lockWaitTimeout acquireTimeout lock_timeout retries retryCount retryDelay backoff attempts acquireAttemptsLimit',
   ttl: 'duration lockDuration lockTimeout stale',
   limit: 'limit concurrency shared',
 };
@@ -19,7 +19,7 @@ const jobOptions: Answers = {
 
 const remedies: Answers = {
   'Leave it out: Dlock renews a lease every third of its ttl':
-    'automaticExtensionThreshold refreshInterval update',
+    'automaticExtensionThreshold refreshInterval renewInterval update',
   'Leave it out: Dlock always allows for a drift of 1 %': 'driftFactor',
   'Leave it out: with the option "wait" of acquire, Dlock decides when to ask again':
     'retryInterval retryJitter',
@@ -52,7 +52,7 @@ export function hintFor(guess: string, known: readonly string[]): string | undef
   const withoutUnit = guess.replace(/_?(ms|secs?|seconds|minutes)$/i, '');
   const hint = adviceOn(withoutUnit, known);
   // A user who only renamed `ttlSeconds: 3600` would get 3.6 seconds.
-  return hint && withoutUnit !== guess ? `${hint} A number means milliseconds.` : hint;
+  return hint && withoutUnit !== guess ? `${hint} Dlock counts time in milliseconds.` : hint;
 }
 
 function adviceOn(guess: string, known: readonly string[]): string | undefined {

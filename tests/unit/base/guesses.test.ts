@@ -45,7 +45,7 @@ test('a guess that contains an option gets that option as its hint', async () =>
 });
 
 test('a guess that ends with a unit also learns the unit of the right option', async () => {
-  const hint = /Did you mean "ttl"\? A number means milliseconds\.$/;
+  const hint = /Did you mean "ttl"\? Dlock counts time in milliseconds\.$/;
   for (const guess of ['ttlMs', 'ttlSeconds', 'ttl_secs', 'lockTimeoutMs']) {
     await assert.rejects(acquire(store, 'a', guessed(guess)), hint);
     assert.throws(() => new MemoryStore(guessed(guess)), hint);
