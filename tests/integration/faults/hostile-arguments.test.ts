@@ -74,15 +74,22 @@ async function assertRefusedOrGranted(
   }
 }
 
-/** Passes the options to each function that takes a lock. Resolves to the number of requests that the store got. */
-async function requestsWith(options: object): Promise<number> {
-  const { store, asked } = countingStore();
-  await assertRefusedOrGranted(() => tryAcquire(store, 'a', options), asked);
-  await assertRefusedOrGranted(() => acquire(store, 'b', options), asked);
-  await assertRefusedOrGranted(() => locked(store, 'c', () => {}, options), asked);
-  await assertRefusedOrGranted(() => acquireAll(store, ['e', 'f'], options), asked);
-  await assertRefusedOrGranted(() => once(store, 'd', 'period', () => {}, options), asked);
-  return asked.requests;
+/** Passes the options to each function that takes a lock. Resolves to whether all of them have sent a request. */
+async function allAccept(options: object): Promise<boolean> {
+  const calls: ((store: LockStore) => Promise<unknown>)[] = [
+    (store) => tryAcquire(store, 'a', options),
+    (store) => acquire(store, 'a', options),
+    (store) => locked(store, 'a', () => {}, options),
+    (store) => acquireAll(store, ['a', 'b'], options),
+    (store) => once(store, 'a', 'period', () => {}, options),
+  ];
+  let haveSent = true;
+  for (const call of calls) {
+    const { store, asked } = countingStore();
+    await assertRefusedOrGranted(() => call(store), asked);
+    haveSent &&= asked.requests > 0;
+  }
+  return haveSent;
 }
 
 const anything = fc.anything({ withBigInt: true, withDate: true, withNullPrototype: true });
@@ -126,18 +133,18 @@ describe('random arguments', () => {
     );
     const cases = fc.tuple(valid, optional(fc.tuple(option, time)));
     return checkCases(cases, { sent: 0.25, refused: 0.15 }, async ([options, damage]) => {
-      const requests = await requestsWith({
+      const isAccepted = await allAccept({
         ...options,
         ...(damage && { [damage[0]]: damage[1] }),
       });
-      assert.ok(damage || requests > 0, 'valid options are accepted');
-      return requests > 0 ? 'sent' : 'refused';
+      assert.ok(damage || isAccepted, 'valid options are accepted');
+      return isAccepted ? 'sent' : 'refused';
     });
   });
 
   test('options of any type', async () => {
     const property = fc.asyncProperty(anything, async (given) => {
-      await requestsWith(given as object);
+      await allAccept(given as object);
     });
     await fc.assert(property, runs);
   });
