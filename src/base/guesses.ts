@@ -19,10 +19,10 @@ const jobOptions: Answers = {
 
 const remedies: Answers = {
   'Leave it out: Dlock renews a lease every third of its ttl':
-    'automaticExtensionThreshold refreshInterval renewInterval update',
+    'automaticExtensionThreshold refreshInterval renewEvery renewInterval renewPeriod update',
   'Leave it out: Dlock always allows for a drift of 1 %': 'driftFactor',
   'Leave it out: with the option "wait" of acquire, Dlock decides when to ask again':
-    'retryInterval retryJitter',
+    'retryInterval retryJitter waitInterval',
   'Use lease.signal, which aborts when the lease is lost': 'onLockLost onCompromised',
   'Dlock chooses the token itself. To take over a lease, call adopt':
     'identifier acquiredExternally',
@@ -49,10 +49,13 @@ export function meantOption(guess: string, known: readonly string[]): string | u
 
 /** Advice for a caller that has passed the option `guess` to a function that takes only the options `known`. */
 export function hintFor(guess: string, known: readonly string[]): string | undefined {
-  const withoutUnit = guess.replace(/_?(ms|secs?|seconds|minutes)$/i, '');
+  const withoutUnit = guess.replace(/_?(ms|secs?|seconds|mins?|minutes|hours|days)$/i, '');
+  if (withoutUnit === guess) return adviceOn(guess, known);
+  // A user who renamed `limitMs: 5000` to `limit: 5000` would give the lock 5000 holders.
+  if (answerTo(withoutUnit, lockOptions) === 'limit') return undefined;
   const hint = adviceOn(withoutUnit, known);
   // A user who only renamed `ttlSeconds: 3600` would get 3.6 seconds.
-  return hint && withoutUnit !== guess ? `${hint} Dlock counts time in milliseconds.` : hint;
+  return hint && `${hint} Dlock counts time in milliseconds.`;
 }
 
 function adviceOn(guess: string, known: readonly string[]): string | undefined {

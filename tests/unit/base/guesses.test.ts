@@ -46,15 +46,26 @@ test('a guess that contains an option gets that option as its hint', async () =>
 
 test('a guess that ends with a unit also learns the unit of the right option', async () => {
   const hint = /Did you mean "ttl"\? Dlock counts time in milliseconds\.$/;
-  for (const guess of ['ttlMs', 'ttlSeconds', 'ttl_secs', 'lockTimeoutMs']) {
+  for (const guess of [
+    'ttlMs',
+    'ttlSeconds',
+    'ttl_secs',
+    'ttlMins',
+    'ttlHours',
+    'ttlDays',
+    'lockTimeoutMs',
+  ]) {
     await assert.rejects(acquire(store, 'a', guessed(guess)), hint);
     assert.throws(() => new MemoryStore(guessed(guess)), hint);
   }
 });
 
 test('a contained option is not suggested where it would mislead', async () => {
-  for (const guess of ['throttle', 'retryLimit']) {
+  for (const guess of ['throttle', 'retryLimit', 'limitMs', 'limit_seconds', 'sharedMs']) {
     await assert.rejects(acquire(store, 'a', guessed(guess)), /it takes [\w, ]+$/);
+  }
+  for (const guess of ['renewEveryMs', 'renewPeriod', 'waitIntervalMs']) {
+    await assert.rejects(acquire(store, 'a', guessed(guess)), /Leave it out/);
   }
   assert.throws(() => scheduleWith(guessed('waitForCompletion')), /Leave it out/);
   assert.throws(() => new MemoryStore(guessed('acquireTimeout')), /"wait", an option of acquire/);
