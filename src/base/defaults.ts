@@ -5,3 +5,6 @@ export const defaults = {
   timeout: 5_000,
   retain: 24 * 3_600_000,
 };
+
+/** The table of the locks, or their collection on MongoDB. */
+export const defaultTable = 'dlock_locks';

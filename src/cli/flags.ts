@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util';
 import { defaults } from '../base/defaults.js';
 import { meantOption } from '../base/guesses.js';
 import { UsageError } from '../open/errors.js';
+import { exitCodes } from './exit-status.js';
 
 export type Verbosity = 'quiet' | 'normal' | 'verbose';
 
@@ -28,7 +29,7 @@ const options = {
   shared: { type: 'boolean' },
   once: { type: 'string' },
   retain: { type: 'string' },
-  'conflict-exit-code': { type: 'string', short: 'E', default: '75' },
+  'conflict-exit-code': { type: 'string', short: 'E', default: `${exitCodes.held}` },
   grace: { type: 'string', default: '5s' },
   status: { type: 'boolean' },
   json: { type: 'boolean' },

@@ -1,6 +1,7 @@
 /** MongoDB: a collection in the database that the URL names. */
 
 import type { MongoClient } from 'mongodb';
+import { defaultTable } from '../../base/defaults.js';
 import { reasonOf } from '../../base/errors.js';
 import { within } from '../../base/time-limit.js';
 import type { News } from '../../index.js';
@@ -43,7 +44,7 @@ export const mongodb: Backend = {
     const library = await loadClient('mongodb');
     // The driver does not export its version. This class was added in version 6.
     if (!library.ClientEncryption) throw tooOld('mongodb', '6');
-    const { collection = 'dlock_locks', ...parameters } = url.parameters;
+    const { collection = defaultTable, ...parameters } = url.parameters;
     const query = queryOf(parameters, url.others);
     const createClient = (limits?: Record<string, number>) => {
       try {

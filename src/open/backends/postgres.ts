@@ -1,6 +1,7 @@
 /** PostgreSQL, through pg. */
 
 import { isIPv6 } from 'node:net';
+import { defaultTable } from '../../base/defaults.js';
 import { type Backend, permanent } from '../backend.js';
 import { loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';
@@ -77,7 +78,7 @@ export const postgres: Backend = {
 /** `schema` is a parameter of Prisma, which keeps its tables there. */
 function tableOf({ table, schema }: StoreUrl['parameters']): string | undefined {
   const isInSchema = schema !== undefined && !table?.includes('.');
-  return isInSchema ? `${schema}.${table ?? 'dlock_locks'}` : table;
+  return isInSchema ? `${schema}.${table ?? defaultTable}` : table;
 }
 
 function configOf({

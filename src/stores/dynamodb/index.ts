@@ -3,7 +3,9 @@
  *
  * @module dlock-js/dynamodb
  */
+
 import { requirements } from '../../base/arguments.js';
+import { defaultTable } from '../../base/defaults.js';
 import type { WithDurations } from '../../base/duration.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { CasLocks } from '../shared/cas/cas-locks.js';
@@ -11,7 +13,7 @@ import { readOptions, type StoreOptions } from '../shared/options.js';
 import { readableId } from '../shared/readable-id.js';
 import type { DynamoClient } from './client.js';
 import { findLock } from './snapshot.js';
-import { defaultTable, Table } from './table.js';
+import { Table } from './table.js';
 
 export type { DynamoClient };
 

@@ -3,8 +3,6 @@ import { abortAfter } from '../shared/abort-after.js';
 import { unexpected } from '../shared/replies.js';
 import { checkDynamoClient, type DynamoClient, keepDates, send } from './client.js';
 
-export const defaultTable = 'dlock_locks';
-
 type Attributes = Record<string, string | number>;
 
 /** The answer to a request for an item. */

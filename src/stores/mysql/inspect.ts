@@ -1,5 +1,7 @@
 /** Reads and breaks locks in MySQL and MariaDB, for the command. `places.ts` explains the rows of waiting processes. */
+
 import type { Connection, QueryResult, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
+import { defaultTable } from '../../base/defaults.js';
 import { doneToken, periodLock, periodsOf } from '../../base/names.js';
 import {
   answerTime,
@@ -15,7 +17,7 @@ import { sha256 } from '../shared/sha256.js';
 import type { OwnPool } from '../shared/sql/connections.js';
 import { lacksColumn } from './errors.js';
 import { rangeOf } from './places.js';
-import { defaultTable, longestLabel, now, quoted } from './statements.js';
+import { longestLabel, now, quoted } from './statements.js';
 
 /** The row of a lock. Times are in microseconds since 1970. */
 interface Row extends RowDataPacket {

@@ -1,5 +1,7 @@
 /** Reads and breaks locks in PostgreSQL, for the command. `queue-statements.ts` explains the columns. */
+
 import type { Client, QueryResultRow } from 'pg';
+import { defaultTable } from '../../base/defaults.js';
 import { periodLock, periodsOf } from '../../base/names.js';
 import {
   answerTime,
@@ -10,7 +12,7 @@ import {
 } from '../shared/inspect.js';
 import type { OwnPool } from '../shared/sql/connections.js';
 import { Keys, shownNameOf } from './keys.js';
-import { defaultTable, quotedTable } from './schema.js';
+import { quotedTable } from './schema.js';
 import { keyOf, now } from './statements.js';
 
 /** How many rows `list` reads at once. Pages are large, since the server may sort the whole table for each page. */
