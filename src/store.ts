@@ -73,10 +73,11 @@ export interface LockStore {
    * that many milliseconds, or within the `placeFor` of the refusal. Stores without a queue ignore it.
    *
    * A store with a queue puts a refused token at the end, unless it is in the queue already. On a release, it reserves
-   * the lock for the first token in the queue, and refuses all others until that token asks, for about a second at
-   * most. If the store cannot notify a token when its turn comes, it answers with `ahead`.
+   * the lock for the first token in the queue, and refuses all others until that token asks. Most stores end this
+   * reservation after about a second. If the store cannot notify a token when its turn comes, it answers with `ahead`.
    *
-   * The core leaves `patience` out of the first request of a caller, unless the store has no `watch`.
+   * If the store has `watch`, the core leaves `patience` out until this process has been refused the lock. While the
+   * lock stays contended, even a caller's first request may have it.
    */
   acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt>;
 

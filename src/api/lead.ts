@@ -40,7 +40,7 @@ import { runUnder } from './locked.js';
  * @returns the value of the body, if the lock was held until the body ended. The lock is then free for others. If the
  * lease was lost before, somebody else may lead already, and this process waits to lead again.
  * @throws what `body` threw, unless the body ended because `lease.signal` had aborted. A body that fails is not started
- * again, since it could fail in the same way in every term.
+ * again, since it could fail in the same way each time that this process leads.
  * @throws the reason of `signal`, if it aborts: after the body has ended, and the lock was released.
  * @throws TypeError or RangeError for invalid arguments, before any request.
  */

@@ -20,8 +20,8 @@ export interface DlockEvents {
    */
   granted: LeaseEvent & { ttl: number; waitedFor: number; latency: number };
   /**
-   * Somebody else holds the lock; unless renewed, it expires in `retryAfter`. A waiting caller goes on waiting. If it has
-   * failed to join the store's queue, `retryAfter` can be 0.
+   * Somebody else holds the lock; unless renewed, it expires in `retryAfter`. A waiting caller goes on waiting. If the
+   * store could not give that caller a place in its queue, `retryAfter` can be 0, and the caller asks again at once.
    */
   refused: LeaseEvent & { retryAfter: number | undefined; latency: number };
   /**
@@ -64,7 +64,7 @@ export interface DlockEvents {
 export interface LockEvent {
   /** The name of the lock. */
   name: string;
-  /** With `once`: the period, if the event is about its record rather than about the lock. */
+  /** The period, if the event is about one period of `once` or one run of `schedule`, and not about the lock itself. */
   period: string | undefined;
   /** How many leases may hold the lock at once. */
   limit: number;

@@ -5,7 +5,7 @@ import type { Attempts } from './format.js';
  * This server's part in a run.
  *
  * - `due`: the job was scheduled here when the run became due, or `catchUp` covers the run
- * - `tried`: the last attempt was made here. A server that came later keeps this part after its first attempt
+ * - `tried`: it came later, but has since made an attempt. Right after its attempt, a `due` server counts as `tried` too
  * - `late`: it came later, or its `wait` has ended while another server held the lock
  * - `expecting`: it came later, and knows that the job had succeeded before this run
  */

@@ -10,8 +10,8 @@ import { encode, type Range } from './transactions.js';
 
 /** Longer names are hashed: etcd keeps all keys in memory, and accepts no request of more than 1.5 MiB. */
 const longestName = 1_000;
-/** A reservation is this mark and the id of the token. */
-const reservationMark = '>';
+/** A reservation is this sign and the id of the token. */
+const reservationSign = '>';
 
 export class LockKeys {
   /** The key of the lock. This and all other keys are in base64. */
@@ -51,11 +51,11 @@ export function idOf(token: string): string {
 
 /** The value of the lock's key while it is reserved for the token with that id. */
 export function reservationFor(id: string): string {
-  return reservationMark + id;
+  return reservationSign + id;
 }
 
 export function isReservation(value: string): boolean {
-  return value.startsWith(reservationMark);
+  return value.startsWith(reservationSign);
 }
 
 /** Extracts the id of the waiting token from the key of its place. */

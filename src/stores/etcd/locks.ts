@@ -83,7 +83,8 @@ export class Locks {
   }
 
   /**
-   * Restarts the lease of the lock. etcd cannot change the length of a lease: for another ttl, the lock gets a new one.
+   * Restarts the etcd lease of the lock. etcd cannot change its length: for another ttl, a transaction moves the lock
+   * to a new etcd lease.
    *
    * That transaction requires the revision that was just read. If its answer is lost, it may still take effect later,
    * until the revision changes. So the next extension writes the lock again, even if the ttl is right.

@@ -91,12 +91,13 @@ export function inspectPostgres(
       const entry = `jsonb_build_array(holders -> mine -> 0, holders -> mine -> 1)`;
       const [change, isHeld] = holder.isShared
         ? [
-            `holders = holders - mine || jsonb_build_object(heir, ${entry})`,
+            `holders = holders - mine || jsonb_build_object(replacement, ${entry})`,
             `token = '>shared' AND jsonb_exists(holders, mine)`,
           ]
-        : ['token = heir, holders = NULL', 'token = mine'];
+        : ['token = replacement, holders = NULL', 'token = mine'];
       // $1 is the key, $2 the holder's token, and $3 the token that replaces it.
-      const text = `UPDATE ${table} SET ${change} FROM (SELECT CAST($2 AS text) AS mine, CAST($3 AS text) AS heir) AS tokens
+      const text = `UPDATE ${table} SET ${change}
+        FROM (SELECT CAST($2 AS text) AS mine, CAST($3 AS text) AS replacement) AS tokens
         WHERE key = ${keyOf('$1')} AND ends > statement_timestamp() AND ${isHeld}`;
       return (await query(text, [keys.of(name).key, holder.token, token])).rowCount === 1;
     },

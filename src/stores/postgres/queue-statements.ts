@@ -156,9 +156,12 @@ told AS (
  * 11. `changed` writes the row.
  * 12. `told` notifies the process that got the reservation, and two further back in case it is dead.
  *
+ * Step 6 grants a lock that is neither held nor reserved even if other tokens are in the queue, since their processes
+ * may be dead.
+ *
  * From step 5 on, `others` is `sharers` without the token's reservation, and `behind` is the queue without its place.
  *
- * Returns `granted`; `fence`; `life`: in how many milliseconds to ask again, as `retryAfter` in `queue-policy.ts`
+ * Returns `granted`; `fence`; `delay`: in how many milliseconds to ask again, as `retryAfter` in `queue-policy.ts`
  * computes it; `kept`: for how many milliseconds the place is kept; and `ahead`: how many places are before it. Returns
  * no row if another transaction has just inserted the row of the lock; then ask again.
  */
@@ -187,7 +190,6 @@ asking AS MATERIALIZED (
 ),
 decided AS MATERIALIZED (
   SELECT asking.*, CASE WHEN reserved THEN 0 ELSE rank END AS ahead,
-    -- A lock that is neither held nor reserved waits for nobody: those in the queue may be dead.
     NOT owned AND NOT closed AND (reserved OR most = 1 OR rank = 0 OR others = '{}')
       AND ${countOf('others')} < most AS granted,
     greatest(fence + 1, CAST(now * 1000 AS bigint)) AS minted
@@ -218,7 +220,7 @@ settled AS MATERIALIZED (
     SELECT jsonb_build_array(jsonb_build_array(place, now + kept, most, mailbox)) AS entry) AS entries
 ),${reserveForFirst},${change(table)}
 SELECT granted, CAST(own_fence AS text) AS fence,
-  CASE WHEN waits THEN rest + ahead * ${stagger} ELSE rest END AS life,
+  CASE WHEN waits THEN rest + ahead * ${stagger} ELSE rest END AS delay,
   CASE WHEN waits THEN kept END AS kept, CASE WHEN waits THEN ahead END AS ahead,
   (SELECT count(told) FROM told) AS told
 FROM changed, LATERAL (
@@ -237,11 +239,11 @@ UNION ALL SELECT true, CAST(fence AS text), NULL, NULL, NULL, 0 FROM created`;
  * 2. `rank` finds the token's place, with the number of places `ahead` and its limit of holders, `most`.
  * 3. `holding` computes `rest`, the milliseconds until the first lease or reservation expires.
  *
- * Returns `ahead`, and `life`: in how many milliseconds to ask again. Returns no row if the token may be able to take
+ * Returns `ahead`, and `delay`: in how many milliseconds to ask again. Returns no row if the token may be able to take
  * the lock, or has lost its place; then run `acquireQueued`.
  */
 export const readPlace = (table: string) => `
-SELECT ahead, rest + ahead * ${stagger} AS life
+SELECT ahead, rest + ahead * ${stagger} AS delay
 FROM (
   SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS place, ${now} AS now, ${setLockTimeout('$3')}
 ) AS asked JOIN ${table} AS row ON key = id,

@@ -141,7 +141,7 @@ export class Queue {
     renewAt: number,
     mailbox?: string,
   ): Attempt {
-    const [retryAfter, placeFor] = [timeOf(row.life), timeOf(row.kept ?? null)];
+    const [retryAfter, placeFor] = [timeOf(row.delay), timeOf(row.kept ?? null)];
     const refusal = { granted: false, retryAfter, placeFor } as const;
     if (placeFor === undefined) return refusal;
     if (mailbox) {

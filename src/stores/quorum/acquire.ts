@@ -34,7 +34,7 @@ const maxRounds = 5;
  * If too many members fail, it throws, and releases nothing. The core then repeats the request with the same token, or
  * releases the lock.
  *
- * @param limit how long a member may take to answer, in milliseconds.
+ * @param timeLimit how long a member may take to answer, in milliseconds.
  */
 export async function acquireMajority(
   members: readonly Member[],

@@ -4,7 +4,7 @@ import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { parseBoolean, unexpected } from '../shared/replies.js';
 import { Backlog } from './backlog.js';
 
-/** Who asks for which lock. */
+/** The lock and the token of a request to a member. */
 interface Subject {
   readonly name: string;
   readonly token: string;

@@ -183,7 +183,8 @@ export class Pool<Connection extends PooledConnection> {
     };
     try {
       const answer = await within(deadAfter(timeout), 'no answer', run(), this.#timers);
-      // PostgreSQL confirms a cancelled commit, although no standby has it.
+      // Closing the pool has cancelled this request. PostgreSQL may still confirm its commit although no standby has it,
+      // so the answer must not count.
       if (this.#isClosed) throw closed();
       this.#waiters.answers++;
       // Grow first: the freed connection could empty the line, although even one waiting request shows a shortage.
