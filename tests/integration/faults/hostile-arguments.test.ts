@@ -10,7 +10,7 @@ import {
   acquire,
   acquireAll,
   adopt,
-  DlockError,
+  type Lease,
   type LockStore,
   locked,
   once,
@@ -26,14 +26,14 @@ import fc from 'fast-check';
 import { MemcacheClient } from 'memcache-client';
 import { createClient } from 'redis';
 import { altered, thief } from '../../../src/testing/fixture.js';
-import { checkCases, optional, seededRuns } from '../../support/properties.js';
+import { anyText, anyToken, checkCases, seededRuns } from '../../support/properties.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
 import { singleServers } from './proxied-clients.js';
 
 const runs = seededRuns(200);
 
 /** A store that counts its requests, and grants all of them. */
-function countingStore(options: object = {}) {
+function countingStore() {
   const memory: LockStore = new MemoryStore();
   const asked = { requests: 0 };
   const store = altered(memory, {
@@ -45,7 +45,6 @@ function countingStore(options: object = {}) {
       asked.requests += 1;
       return memory.extend(...request);
     },
-    ...options,
   });
   return { store, asked };
 }
@@ -53,168 +52,197 @@ function countingStore(options: object = {}) {
 /** Asserts a TypeError or RangeError of the library, with the value that it received. */
 function assertRefusal(error: unknown): asserts error is Error {
   assert.ok(error instanceof TypeError || error instanceof RangeError, `${error}`);
-  assert.match(error.message, /, not |^Unknown option |^Store \d+ of a quorum /);
+  assert.match(
+    error.message,
+    /, not |must not begin with NUL, as |^Unknown option |^Store \d+ of /,
+  );
 }
 
-/** Asserts that the call was rejected before any request, or got the lock. A very short ttl may have passed by then. */
-async function assertRefusedOrGranted(
-  attempt: () => Promise<unknown>,
-  asked: { requests: number },
-): Promise<void> {
-  const before = asked.requests;
+type Outcome = 'accepted' | 'refused';
+type Call = (store: LockStore) => unknown;
+
+/** Makes the call with a new store. Asserts that a refusal comes before any request. */
+async function outcomeOf(call: Call): Promise<Outcome> {
+  const { store, asked } = countingStore();
   try {
-    const outcome = await attempt();
-    if (outcome && typeof outcome === 'object' && 'release' in outcome) {
-      await (outcome as { release(): Promise<boolean> }).release();
-    }
+    const result = await call(store);
+    await Object(result)[Symbol.asyncDispose]?.();
+    return 'accepted';
   } catch (error) {
-    if (asked.requests > before && error instanceof DlockError) return;
     assertRefusal(error);
-    assert.equal(asked.requests, before, 'no request is sent');
+    assert.equal(asked.requests, 0, 'no request is sent');
+    return 'refused';
   }
 }
 
-/** Passes the options to each function that takes a lock. Resolves to whether all of them have sent a request. */
-async function allAccept(options: object): Promise<boolean> {
-  const calls: ((store: LockStore) => Promise<unknown>)[] = [
-    (store) => tryAcquire(store, 'a', options),
-    (store) => acquire(store, 'a', options),
-    (store) => locked(store, 'a', () => {}, options),
-    (store) => acquireAll(store, ['a', 'b'], options),
-    (store) => once(store, 'a', 'period', () => {}, options),
+/** Asserts that each call accepts the valid values and refuses the invalid ones. Both kinds are equally frequent. */
+function checkArgument(
+  { valid, invalid }: Record<'valid' | 'invalid', fc.Arbitrary<unknown>>,
+  callsWith: (value: never) => Call[],
+): Promise<void> {
+  const cases = fc.oneof(
+    fc.tuple(valid, fc.constant<Outcome>('accepted')),
+    fc.tuple(invalid, fc.constant<Outcome>('refused')),
+  );
+  return checkCases(cases, { accepted: 0.25, refused: 0.25 }, async ([value, expected]) => {
+    for (const call of callsWith(value as never)) {
+      assert.equal(await outcomeOf(call), expected, `${call}`);
+    }
+    return expected;
+  });
+}
+
+/** The calls of each function that takes a lock. */
+function callsOf(name: string, options?: object): Call[] {
+  return [
+    (store) => tryAcquire(store, name, options),
+    (store) => acquire(store, name, options),
+    (store) => locked(store, name, () => {}, options),
+    (store) => acquireAll(store, ['other lock', name], options),
+    (store) => once(store, name, 'period', () => {}, options),
   ];
-  let haveSent = true;
-  for (const call of calls) {
-    const { store, asked } = countingStore();
-    await assertRefusedOrGranted(() => call(store), asked);
-    haveSent &&= asked.requests > 0;
-  }
-  return haveSent;
 }
 
 const anything = fc.anything({ withBigInt: true, withDate: true, withNullPrototype: true });
-const time = fc.oneof(
-  fc.integer(),
-  fc.double(),
-  fc.constantFrom('1000', null, -0, 2 ** 53),
-  anything,
+const noText = anything.filter((value) => typeof value !== 'string');
+const noObject = anything.filter((value) => value !== undefined && Object(value) !== value);
+const texts = {
+  valid: anyText.filter((text) => !text.startsWith('\0')),
+  invalid: fc.oneof(
+    noText,
+    fc.constant(''),
+    anyText.map((text) => `${text}\ud800`),
+  ),
+};
+const times = {
+  valid: fc.integer({ min: 60_000, max: 2 ** 31 - 1 }),
+  invalid: fc.oneof(
+    fc.integer({ max: -1 }),
+    fc.nat().map((ms) => ms + 0.5),
+    fc.integer({ min: 1 }).map(String),
+    anyText.map((text) => `${text}?`),
+    fc.constantFrom(Number.NaN, 2 ** 53),
+    noText.filter((value) => value !== undefined && value !== null && typeof value !== 'number'),
+  ),
+};
+const validOptions = fc.record(
+  {
+    ttl: fc.constantFrom(60_000, '5m'),
+    renew: fc.boolean(),
+    minHold: fc.nat(10),
+    maxHold: fc.constantFrom('1h', Infinity),
+  },
+  { requiredKeys: [] },
 );
 
+/** Valid options, in which one of these options has an invalid value. */
+function damaged(valid: fc.Arbitrary<object>, invalid: Record<string, fc.Arbitrary<unknown>>) {
+  const damages = Object.entries(invalid).map(([option, values]) =>
+    fc.record({ [option]: values }),
+  );
+  return fc.tuple(valid, fc.oneof(...damages)).map(([options, one]) => ({ ...options, ...one }));
+}
+
 describe('random arguments', () => {
-  test('names', async () => {
-    const { store, asked } = countingStore();
-    const property = fc.asyncProperty(anything, async (name) => {
-      await assertRefusedOrGranted(() => tryAcquire(store, name as string), asked);
-      await assertRefusedOrGranted(() => locked(store, name as string, () => {}), asked);
-      await assertRefusedOrGranted(() => acquireAll(store, name as string[]), asked);
-      await assertRefusedOrGranted(() => acquireAll(store, ['a', name as string]), asked);
-    });
-    await fc.assert(property, runs);
+  test('names', () => {
+    const reserved = anyText.map((text) => `\0${text}`);
+    return checkArgument({ ...texts, invalid: fc.oneof(texts.invalid, reserved) }, callsOf);
   });
 
-  test('valid options, of which one is replaced by any value', () => {
-    const valid = fc.record(
-      {
-        ttl: fc.constantFrom(60_000, '5m'),
-        renew: fc.boolean(),
-        minHold: fc.nat(10),
-        maxHold: fc.constantFrom('1h', Infinity),
-      },
-      { requiredKeys: [] },
+  test('lists of names', () => {
+    const valid = fc.uniqueArray(texts.valid, { minLength: 1, maxLength: 4 });
+    const invalid = anything.filter((value) => !Array.isArray(value));
+    return checkArgument({ valid, invalid }, (names) => [(store) => acquireAll(store, names)]);
+  });
+
+  test('periods', () =>
+    checkArgument(texts, (period) => [(store) => once(store, 'a', period, () => {})]));
+
+  test('bodies', () =>
+    checkArgument({ valid: fc.func(fc.nat()), invalid: anything }, (body) => [
+      (store) => locked(store, 'a', body),
+      (store) => once(store, 'a', 'period', body),
+    ]));
+
+  test('options', () => {
+    const invalid = damaged(validOptions, {
+      ttl: times.invalid,
+      minHold: times.invalid,
+      maxHold: times.invalid,
+      retain: times.invalid,
+      wait: fc.constantFrom(-1, Number.NaN, '1000', true),
+      renew: anything.filter((value) => value !== undefined && typeof value !== 'boolean'),
+      signal: anything.filter((value) => value !== undefined),
+      unknown: fc.nat(),
+    });
+    return checkArgument({ valid: validOptions, invalid: fc.oneof(invalid, noObject) }, (options) =>
+      callsOf('a', options),
     );
-    const option = fc.constantFrom(
-      'ttl',
-      'renew',
-      'minHold',
-      'maxHold',
-      'wait',
-      'signal',
-      'retain',
+  });
+
+  test('stores', () => {
+    const valid = fc.constant(undefined).map(() => new MemoryStore());
+    return checkArgument({ valid, invalid: anything }, (store) =>
+      callsOf('a').map((call) => () => call(store)),
     );
-    const cases = fc.tuple(valid, optional(fc.tuple(option, time)));
-    return checkCases(cases, { sent: 0.25, refused: 0.15 }, async ([options, damage]) => {
-      const isAccepted = await allAccept({
-        ...options,
-        ...(damage && { [damage[0]]: damage[1] }),
+  });
+
+  test("a custom store's times", () =>
+    checkArgument(times, (time) => [
+      (store) => tryAcquire(altered(store, { ttl: time }), 'a'),
+      (store) => tryAcquire(altered(store, { timeout: time }), 'a'),
+    ]));
+
+  test('tickets of any type', () => {
+    const valid = fc.record({ name: texts.valid, token: anyToken, ttl: times.valid });
+    return checkArgument({ valid, invalid: anything }, (ticket) => [
+      (store) => adopt(store, ticket),
+    ]);
+  });
+
+  test('arguments of extend and release', () => {
+    const withLease = (use: (lease: Lease) => Promise<unknown>) => async () => {
+      await using lease = await acquire(new MemoryStore(), 'a');
+      await use(lease).catch((error) => {
+        assert.equal(lease.held, true, 'a refusal leaves the lease held');
+        throw error;
       });
-      assert.ok(damage || isAccepted, 'valid options are accepted');
-      return isAccepted ? 'sent' : 'refused';
-    });
+    };
+    return checkArgument(times, (time) => [
+      withLease((lease) => lease.extend(time)),
+      withLease((lease) => lease.release({ after: time })),
+    ]);
   });
 
-  test('options of any type', async () => {
-    const property = fc.asyncProperty(anything, async (given) => {
-      await allAccept(given as object);
+  const redis = createClient({ socket: { port: 1 } });
+  const memcache = new MemcacheClient({ server: '127.0.0.1:1' });
+
+  test('options of stores', () => {
+    const time = fc.integer({ min: 1, max: 86_400_000 });
+    const owner = fc.oneof(fc.boolean(), fc.string({ maxLength: 100 }));
+    const valid = fc.record({ ttl: time, timeout: time, owner }, { requiredKeys: [] });
+    const invalid = damaged(valid, {
+      ttl: times.invalid,
+      timeout: times.invalid,
+      owner: fc.oneof(fc.nat(), fc.string({ minLength: 101 })),
+      prefix: noText.filter((value) => value !== undefined),
     });
-    await fc.assert(property, runs);
+    return checkArgument({ valid, invalid: fc.oneof(invalid, noObject) }, (options) => [
+      () => new RedisStore(redis, options),
+      () => new MemcacheStore(memcache, options),
+      () => new MemoryStore(options),
+      () => new FileStore('locks', options),
+      () => new QuorumStore([new MemoryStore()], options),
+    ]);
   });
 
-  test('stores, their times, and bodies', async () => {
-    const property = fc.asyncProperty(anything, time, time, async (store, ttl, timeout) => {
-      await assertRefusedOrGranted(() => tryAcquire(store as LockStore, 'a'), { requests: 0 });
-      const odd = countingStore({ ttl, timeout });
-      await assertRefusedOrGranted(() => tryAcquire(odd.store, 'a'), odd.asked);
-      const { store: sound, asked } = countingStore();
-      await assertRefusedOrGranted(() => locked(sound, 'a', store as () => void), asked);
-      await assertRefusedOrGranted(() => once(sound, 'a', store as string, () => {}), asked);
-    });
-    await fc.assert(property, runs);
-  });
-
-  test('tickets of any type', async () => {
-    const { store, asked } = countingStore();
-    const property = fc.asyncProperty(anything, async (ticket) => {
-      assertRefusal(await adopt(store, ticket as never).catch((error) => error));
-      assert.equal(asked.requests, 0);
-    });
-    await fc.assert(property, runs);
-  });
-
-  test('arguments of extend and release', async () => {
-    const property = fc.asyncProperty(time, async (given) => {
-      // A ttl of a few milliseconds may have passed before the answer arrives.
-      fc.pre(!Number.isInteger(given) || Number(given) <= 0 || Number(given) > 60_000);
-      const { store } = countingStore();
-      const lease = await tryAcquire(store, 'a');
-      assert.ok(lease);
-      await lease.extend(given as number).catch(assertRefusal);
-      assert.equal(lease.held, true);
-      await lease.release({ after: given as number }).catch(assertRefusal);
-      await lease.release();
-    });
-    await fc.assert(property, runs);
-  });
-
-  test('clients and options of stores', () => {
-    const [redis, memcache] = [
-      createClient({ socket: { port: 1 } }),
-      new MemcacheClient({ server: '127.0.0.1:1' }),
-    ];
-    const options = fc.oneof(
-      anything,
-      fc.record({ prefix: anything, ttl: time, timeout: time }, { requiredKeys: [] }),
-    );
-    const property = fc.property(options, anything, (given, other) => {
-      for (const create of [
-        () => new RedisStore(redis, given as object),
-        () => new MemcacheStore(memcache, given as object),
-        () => new MemoryStore(given as object),
-        () => new FileStore('locks', given as object),
-        () => new QuorumStore([new MemoryStore()], given as object),
-        () => new FileStore(other as string),
-        () => new RedisStore(other as never),
-        () => new IoredisStore(other as never),
-        () => new MemcacheStore(other as never),
-        () => new QuorumStore(other as never),
-      ]) {
-        try {
-          create();
-        } catch (error) {
-          assertRefusal(error);
-        }
+  test('a value that is no client, directory or list of stores is refused', () => {
+    const property = fc.asyncProperty(noText, async (value) => {
+      for (const Store of [FileStore, RedisStore, IoredisStore, MemcacheStore, QuorumStore]) {
+        assert.equal(await outcomeOf(() => new Store(value as never)), 'refused', Store.name);
       }
     });
-    fc.assert(property, runs);
+    return fc.assert(property, runs);
   });
 
   test('direct requests to a store', async () => {

@@ -14,7 +14,7 @@ import {
   isDirectoryName,
   newAsideName,
 } from '../../../../src/stores/file/state.js';
-import { seededRuns } from '../../../support/properties.js';
+import { checkCases, textOf } from '../../../support/properties.js';
 
 const awkward = fc.constantFrom(
   '.',
@@ -36,17 +36,30 @@ const lockName = fc.oneof(
   awkward,
   fc.string({ unit: 'binary' }),
   fc.stringMatching(/^[a-z@.=-]+$/),
+  textOf('az09_-.@', 1, 100),
 );
 
-test("file: each lock has a directory of its own, which is no other lock's, not the parent, and not a temporary one", () => {
-  const property = fc.property(lockName, lockName, (one, other) => {
-    const directory = directoryName(one);
-    assert.match(directory, /^[a-z0-9_-][a-z0-9_.@=-]{0,99}$/);
-    assert.ok(isDirectoryName(directory));
-    assert.equal(directory === directoryName(other), one === other);
-  });
-  fc.assert(property, seededRuns(2_000));
-});
+/** Two names that a careless mapping would confuse. */
+const similarNames = lockName.chain((one) =>
+  fc.tuple(
+    fc.constant(one),
+    fc.oneof(lockName, fc.constantFrom(one.toUpperCase(), one.slice(0, -1), directoryName(one))),
+  ),
+);
+
+test("file: each lock has a directory of its own, which is no other lock's, not the parent, and not a temporary one", () =>
+  checkCases(
+    similarNames,
+    { plain: 0.1, hashed: 0.3 },
+    ([one, other]) => {
+      const directory = directoryName(one);
+      assert.match(directory, /^[a-z0-9_-][a-z0-9_.@=-]{0,99}$/);
+      assert.ok(isDirectoryName(directory));
+      assert.equal(directory === directoryName(other), one === other);
+      return directory === one ? 'plain' : 'hashed';
+    },
+    2_000,
+  ));
 
 test('file: the cleanup ignores directories that cannot belong to a lock', () => {
   const others = [
