@@ -257,7 +257,7 @@ describe('random arguments', () => {
   });
 });
 
-/** All characters, names that are nearly equal, and parts of protocols and paths. */
+/** All characters, and parts of protocols and paths. */
 const anyName = fc
   .oneof(
     fc.string({ unit: 'binary', minLength: 1 }),
@@ -267,13 +267,17 @@ const anyName = fc
     fc.string({ unit: 'binary', minLength: 200, maxLength: 300 }),
   )
   .filter((name) => name !== '' && name.isWellFormed());
-const several = { minLength: 2, maxLength: 20 };
+
+/** Lists of different names. Each name comes with others that a store would confuse with it if it cut or folded names. */
+function listsOf(name: fc.Arbitrary<string>) {
+  const similarTo = (each: string) => [each, `${each} `, each.toUpperCase(), each.normalize('NFD')];
+  const lists = fc.array(name, { minLength: 2, maxLength: 10 });
+  return lists.map((list) => [...new Set(list.flatMap(similarTo))]);
+}
+
 /** The names that reach a store: those of callers, and those of the library, which begin with NUL. */
-const names = fc.uniqueArray(anyName, several);
-const callersNames = fc.uniqueArray(
-  anyName.filter((name) => !name.startsWith('\0')),
-  several,
-);
+const names = listsOf(anyName);
+const callersNames = listsOf(anyName.filter((name) => !name.startsWith('\0')));
 
 const holder = 'a'.repeat(32);
 
