@@ -77,7 +77,7 @@ export interface LockStore {
    * reservation after about a second. If the store cannot notify a token when its turn comes, it answers with `ahead`.
    *
    * If the store has `watch`, the core leaves `patience` out until this process has been refused the lock. While the
-   * lock stays contended, even a caller's first request may have it.
+   * lock stays contended, the core may send `patience` even with a caller's first request.
    */
   acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt>;
 
