@@ -19,10 +19,10 @@ const jobOptions: Answers = {
 
 const remedies: Answers = {
   'Leave it out: Dlock renews a lease every third of its ttl':
-    'automaticExtensionThreshold refreshInterval renewEvery renewInterval renewPeriod update',
+    'automaticExtensionThreshold refreshInterval renewInterval update',
   'Leave it out: Dlock always allows for a drift of 1 %': 'driftFactor',
   'Leave it out: with the option "wait" of acquire, Dlock decides when to ask again':
-    'retryInterval retryJitter waitInterval',
+    'retryInterval retryJitter',
   'Use lease.signal, which aborts when the lease is lost': 'onLockLost onCompromised',
   'Dlock chooses the token itself. To take over a lease, call adopt':
     'identifier acquiredExternally',
