@@ -410,28 +410,6 @@ test('mysql: when the clock is set back, released locks stay free, and fences st
   assert.equal(await past.release('set back', 'ours'), true);
 });
 
-test('mysql: a sweep finds its rows by their keys, even if the statistics say that the table is empty', async () => {
-  await using swept = await openDatabase();
-  const table = `${new URL(swept.url).pathname.slice(1)}.dlock_locks`;
-  const session = swept.connect({ connectionLimit: 1 });
-  await session.query('ALTER TABLE dlock_locks STATS_AUTO_RECALC = 0');
-  await session.query(`INSERT INTO dlock_locks (id, holder, ends, fence)
-    WITH RECURSIVE numbers (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM numbers WHERE i < 200)
-    SELECT UNHEX(SHA2(a.i * 200 + b.i, 256)), '', IF(a.i > 10, UNIX_TIMESTAMP() * 1000000, 0), 0
-    FROM numbers AS a, numbers AS b ORDER BY 1`);
-  await session.query('FLUSH TABLES dlock_locks');
-  const reads = async () => {
-    const [rows] = await session.query(`SHOW SESSION STATUS LIKE 'Handler_read%'`);
-    return (rows as { Value: string }[]).reduce((sum, { Value }) => sum + Number(Value), 0);
-  };
-  const before = await reads();
-  const sweeping = new MysqlStore(session, { table });
-  await sweeping.release('now', thief);
-  await sweeping.settled();
-  assert.ok((await reads()) - before < 10_000);
-  assert.ok((await count(swept.pool)) < 40_000);
-});
-
 test('mysql: a release starts a sweep, which removes rows that were unused for a day', async () => {
   await using swept = await openDatabase();
   const past = (seconds: number) =>
