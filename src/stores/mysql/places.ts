@@ -9,8 +9,8 @@ import { unexpected } from '../shared/replies.js';
 import { batch } from '../shared/sweep.js';
 import { valuesOf } from './results.js';
 import {
-  byPrimaryKey,
   type HashedRequest,
+  indexHint,
   now,
   reservedFor,
   type Statement,
@@ -83,7 +83,7 @@ export function readQueue({ table }: Statements, request: HashedRequest, since: 
   const place = placeOf(request);
   const isOther = 'id NOT IN (UNHEX(?), UNHEX(?))';
   const waits = `ends > ${now} AND ${isOther}`;
-  const text = `SELECT ${byPrimaryKey(table)} CONCAT_WS(' ', ${now},
+  const text = `SELECT ${indexHint(table)} CONCAT_WS(' ', ${now},
   COALESCE(SUM(IF(id = UNHEX(?), ends, 0)), 0),
   COALESCE(SUM(IF(id = UNHEX(?) AND holder = UNHEX(?) AND ends > ${now}, fence, 0)), 0),
   COALESCE(SUM(${waits}), 0),
@@ -119,7 +119,7 @@ ON DUPLICATE KEY UPDATE fence = LAST_INSERT_ID(fence), ends = VALUES(ends)`;
  * if its place has expired, or if it began to wait before `since` and so should have taken the free lock first.
  */
 export function deadPlaces({ table }: Statements, { id }: HashedRequest, since = 0): Statement {
-  const text = `SELECT ${byPrimaryKey(table)} HEX(id) AS id FROM ${table}
+  const text = `SELECT ${indexHint(table)} HEX(id) AS id FROM ${table}
 WHERE id BETWEEN UNHEX(?) AND UNHEX(?) AND id <> UNHEX(?) AND (fence < ? OR ends <= ${now}) LIMIT ${batch}`;
   return { text, values: [...rangeOf(id), id, since] };
 }
@@ -130,7 +130,7 @@ export function removePlaces(
 ): Statement {
   const list = places.map(() => 'UNHEX(?)').join(', ');
   return {
-    text: `${setLockTimeout}DELETE ${byPrimaryKey(table)} FROM ${table} WHERE id IN (${list})`,
+    text: `${setLockTimeout}DELETE ${indexHint(table)} FROM ${table} WHERE id IN (${list})`,
     values: [...places],
   };
 }

@@ -22,11 +22,15 @@ import { openDatabase } from '../../../support/mysql.js';
 const request = { id: sha256('import'), holder: sha256('ours'), ttl: 60_000 };
 
 /** One lock in twenty is stale, and the others are held. */
-async function openGrownTable() {
+async function openGrownTable(key = 'primary') {
   const database = await openDatabase();
   const name = `${new URL(database.url).pathname.slice(1)}.dlock_locks`;
   const statements = new Statements(name, 5_000);
   const session = database.connect({ connectionLimit: 1 });
+  if (key === 'unique') {
+    await session.query(`ALTER TABLE dlock_locks
+      DROP PRIMARY KEY, ADD UNIQUE (id), ADD surrogate BIGINT AUTO_INCREMENT PRIMARY KEY`);
+  }
   await session.query('ALTER TABLE dlock_locks STATS_AUTO_RECALC = 0');
   await session.query(`INSERT INTO dlock_locks (id, holder, ends, fence)
     WITH RECURSIVE numbers (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM numbers WHERE i < 200)
@@ -61,34 +65,38 @@ async function openGrownTable() {
   };
 }
 
-test('mysql: despite outdated statistics, a sweep reads only its sample', async () => {
-  await using table = await openGrownTable();
-  const { session, statements, send, store, readingAtMost } = table;
-  // A sweep starts at a random id. MySQL chooses another plan if that is near the first or the last id.
-  for (const start of ['02', '80', 'fe']) {
-    const sample = statements.findStale(start.padEnd(64, '0'));
-    assert.ok(valuesOf(await readingAtMost(10_000, () => send(sample))).length > 0);
-  }
-  await readingAtMost(10_000, async () => {
-    await store.release('import', 'ours');
-    await store.settled();
+for (const key of ['primary', 'unique']) {
+  test(`mysql: despite outdated statistics, a sweep reads only its sample, by a ${key} key`, async () => {
+    await using table = await openGrownTable(key);
+    const { session, statements, send, store, readingAtMost } = table;
+    // A sweep starts at a random id. MySQL chooses another plan if that is near the first or the last id.
+    for (const start of ['02', '80', 'fe']) {
+      const sample = statements.findStale(start.padEnd(64, '0'));
+      assert.ok(valuesOf(await readingAtMost(10_000, () => send(sample))).length > 0);
+    }
+    await readingAtMost(10_000, async () => {
+      await store.release('import', 'ours');
+      await store.settled();
+    });
+    const [stale] = await session.query<RowDataPacket[]>(
+      'SELECT 1 FROM dlock_locks WHERE ends = 0',
+    );
+    assert.ok(stale.length < 2_000, 'the sweep has deleted rows');
   });
-  const [stale] = await session.query<RowDataPacket[]>('SELECT 1 FROM dlock_locks WHERE ends = 0');
-  assert.ok(stale.length < 2_000, 'the sweep has deleted rows');
-});
 
-test('mysql: despite outdated statistics, a queue reads only its places', async () => {
-  await using table = await openGrownTable();
-  const { statements, send, addPlaces, readingAtMost } = table;
-  const sendNarrow = (statement: Statement) => readingAtMost(1_000, () => send(statement));
-  await addPlaces(50, 0);
-  assert.equal(viewOf(await sendNarrow(readQueue(statements, request, 0))).expired, 50);
-  const dead = valuesOf(await sendNarrow(deadPlaces(statements, request)));
-  const [{ affectedRows }] = await sendNarrow(removePlaces(statements, dead));
-  assert.equal(affectedRows, 50);
-});
+  test(`mysql: despite outdated statistics, a queue reads only its places, by a ${key} key`, async () => {
+    await using table = await openGrownTable(key);
+    const { statements, send, addPlaces, readingAtMost } = table;
+    const sendNarrow = (statement: Statement) => readingAtMost(1_000, () => send(statement));
+    await addPlaces(50, 0);
+    assert.equal(viewOf(await sendNarrow(readQueue(statements, request, 0))).expired, 50);
+    const dead = valuesOf(await sendNarrow(deadPlaces(statements, request)));
+    const [{ affectedRows }] = await sendNarrow(removePlaces(statements, dead));
+    assert.equal(affectedRows, 50);
+  });
+}
 
-test('mysql: despite outdated statistics, --status reads the whole table neither for one lock nor for each page', async () => {
+test('mysql: despite outdated statistics, the inspector finds a lock and each page of a listing by their ids', async () => {
   await using table = await openGrownTable();
   const { inspector, addPlaces, readingAtMost } = table;
   await addPlaces(50, 600_000);
