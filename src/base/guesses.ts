@@ -22,7 +22,7 @@ const remedies: Answers = {
     'automaticExtensionThreshold refreshInterval renewInterval update',
   'Leave it out: Dlock always allows for a drift of 1 %': 'driftFactor',
   'Leave it out: with the option "wait" of acquire, Dlock decides when to ask again':
-    'retryInterval retryJitter',
+    'retryInterval retryJitter waitInterval',
   'Use lease.signal, which aborts when the lease is lost': 'onLockLost onCompromised',
   'Dlock chooses the token itself. To take over a lease, call adopt':
     'identifier acquiredExternally',

@@ -64,6 +64,7 @@ test('a contained option is not suggested where it would mislead', async () => {
   for (const guess of ['throttle', 'retryLimit', 'limitMs', 'limit_seconds', 'sharedMs']) {
     await assert.rejects(acquire(store, 'a', guessed(guess)), /it takes [\w, ]+$/);
   }
+  await assert.rejects(acquire(store, 'a', guessed('waitIntervalMs')), /Leave it out/);
   assert.throws(() => scheduleWith(guessed('waitForCompletion')), /Leave it out/);
   assert.throws(() => new MemoryStore(guessed('acquireTimeout')), /"wait", an option of acquire/);
 });
