@@ -17,7 +17,7 @@ import { sha256 } from '../shared/sha256.js';
 import type { OwnPool } from '../shared/sql/connections.js';
 import { lacksColumn } from './errors.js';
 import { rangeOf } from './places.js';
-import { indexHint, longestLabel, now, quoted } from './statements.js';
+import { longestLabel, now, quoted } from './statements.js';
 
 /** The row of a lock. Times are in microseconds since 1970. */
 interface Row extends RowDataPacket {
@@ -55,8 +55,7 @@ export function inspectMysql(
 
   /** Reads the rows of held locks. `rest` continues the WHERE clause. */
   async function select(rest: string, values: string[]): Promise<Row[]> {
-    const text = `SELECT ${indexHint('locks')} locks.*, ${now} AS now FROM ${table} AS locks
-      WHERE ends > ${now} AND NOT ${isPlace} AND ${rest}`;
+    const text = `SELECT locks.*, ${now} AS now FROM ${table} AS locks WHERE ends > ${now} AND NOT ${isPlace} AND ${rest}`;
     const [rows, columns] = await query<Row[]>(text, values);
     if (!columns.some(({ name }) => name === 'owner')) {
       const added = ['name', 'owner'].map((column) => `ADD ${column} VARBINARY(${longestLabel})`);
@@ -69,7 +68,7 @@ export function inspectMysql(
 
   /** How many processes wait, by the first half of a lock's id. */
   async function countPlaces(range: string[]): Promise<Map<string, number>> {
-    const text = `SELECT ${indexHint(table)} LOWER(HEX(LEFT(id, 16))) AS half, COUNT(*) AS places FROM ${table}
+    const text = `SELECT LOWER(HEX(LEFT(id, 16))) AS half, COUNT(*) AS places FROM ${table}
       WHERE id BETWEEN UNHEX(?) AND UNHEX(?) AND ends > ${now} AND ${isPlace} GROUP BY 1`;
     const [rows] = await query<RowDataPacket[]>(text, range);
     return new Map(rows.map(({ half, places }) => [half, places]));

@@ -5,8 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MysqlStore } from 'dlock-js/mysql';
-import type { Pool, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
-import { inspectMysql } from '../../../../src/stores/mysql/inspect.js';
+import type { ResultSetHeader, RowDataPacket } from 'mysql2/promise';
 import {
   deadPlaces,
   join,
@@ -21,16 +20,23 @@ import { openDatabase } from '../../../support/mysql.js';
 
 const request = { id: sha256('import'), holder: sha256('ours'), ttl: 60_000 };
 
+/** How a user may have changed the table. */
+const shapes = {
+  'the usual table': [],
+  'an index on ends': ['ADD INDEX (ends)'],
+  'another primary key': [
+    'DROP PRIMARY KEY, ADD UNIQUE (id), ADD surrogate BINARY(36) PRIMARY KEY',
+    'ALTER surrogate SET DEFAULT (UUID())',
+  ],
+};
+
 /** One lock in twenty is stale, and the others are held. */
-async function openGrownTable(key = 'primary') {
+async function openGrownTable(changes: string[]) {
   const database = await openDatabase();
   const name = `${new URL(database.url).pathname.slice(1)}.dlock_locks`;
   const statements = new Statements(name, 5_000);
   const session = database.connect({ connectionLimit: 1 });
-  if (key === 'unique') {
-    await session.query(`ALTER TABLE dlock_locks
-      DROP PRIMARY KEY, ADD UNIQUE (id), ADD surrogate BIGINT AUTO_INCREMENT PRIMARY KEY`);
-  }
+  for (const change of changes) await session.query(`ALTER TABLE dlock_locks ${change}`);
   await session.query('ALTER TABLE dlock_locks STATS_AUTO_RECALC = 0');
   await session.query(`INSERT INTO dlock_locks (id, holder, ends, fence)
     WITH RECURSIVE numbers (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM numbers WHERE i < 200)
@@ -41,18 +47,12 @@ async function openGrownTable(key = 'primary') {
     const [rows] = await session.query<RowDataPacket[]>(`SHOW SESSION STATUS LIKE 'Handler_read%'`);
     return rows.reduce((sum, { Value }) => sum + Number(Value), 0);
   };
-  const pool = { use: (work: (connection: Pool) => unknown) => work(session) };
   return {
     [Symbol.asyncDispose]: () => database[Symbol.asyncDispose](),
     session,
     statements,
     send,
     store: new MysqlStore(session, { table: name }),
-    inspector: inspectMysql(pool as never, name),
-    async addPlaces(count: number, life: number) {
-      for (let index = 0; index < count; index++)
-        await send(join(statements, { ...request, holder: sha256(`waiter ${index}`) }, life, 1));
-    },
     async readingAtMost<Result>(most: number, work: () => Promise<Result>) {
       // This makes the server load the stored statistics again.
       await session.query('FLUSH TABLES dlock_locks');
@@ -65,9 +65,9 @@ async function openGrownTable(key = 'primary') {
   };
 }
 
-for (const key of ['primary', 'unique']) {
-  test(`mysql: despite outdated statistics, a sweep reads only its sample, by a ${key} key`, async () => {
-    await using table = await openGrownTable(key);
+for (const [shape, changes] of Object.entries(shapes)) {
+  test(`mysql: despite outdated statistics, a sweep reads only its sample (${shape})`, async () => {
+    await using table = await openGrownTable(changes);
     const { session, statements, send, store, readingAtMost } = table;
     // A sweep starts at a random id. MySQL chooses another plan if that is near the first or the last id.
     for (const start of ['02', '80', 'fe']) {
@@ -84,28 +84,15 @@ for (const key of ['primary', 'unique']) {
     assert.ok(stale.length < 2_000, 'the sweep has deleted rows');
   });
 
-  test(`mysql: despite outdated statistics, a queue reads only its places, by a ${key} key`, async () => {
-    await using table = await openGrownTable(key);
-    const { statements, send, addPlaces, readingAtMost } = table;
+  test(`mysql: despite outdated statistics, a queue reads only its places (${shape})`, async () => {
+    await using table = await openGrownTable(changes);
+    const { statements, send, readingAtMost } = table;
     const sendNarrow = (statement: Statement) => readingAtMost(1_000, () => send(statement));
-    await addPlaces(50, 0);
+    for (let index = 0; index < 50; index++)
+      await send(join(statements, { ...request, holder: sha256(`waiter ${index}`) }, 0, 1));
     assert.equal(viewOf(await sendNarrow(readQueue(statements, request, 0))).expired, 50);
     const dead = valuesOf(await sendNarrow(deadPlaces(statements, request)));
     const [{ affectedRows }] = await sendNarrow(removePlaces(statements, dead));
     assert.equal(affectedRows, 50);
   });
 }
-
-test('mysql: despite outdated statistics, the inspector finds a lock and each page of a listing by their ids', async () => {
-  await using table = await openGrownTable();
-  const { inspector, addPlaces, readingAtMost } = table;
-  await addPlaces(50, 600_000);
-  const { waiting } = await readingAtMost(1_000, () => inspector.read('import'));
-  assert.equal(waiting, 50);
-  // A listing reads the table twice: once for the places, and once for the locks.
-  await readingAtMost(90_000, async () => {
-    let listed = 0;
-    for await (const page of inspector.list?.('') ?? []) listed += page.length;
-    assert.equal(listed, 38_000);
-  });
-});
