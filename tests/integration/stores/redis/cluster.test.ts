@@ -134,6 +134,29 @@ async function moveSlotOf(key: string) {
   };
 }
 
+/**
+ * Makes each replica a master, one after another. A master votes once per epoch, and only in the newest one. If two
+ * replicas asked for votes at once, one could lose, and Redis would abandon its failover.
+ */
+async function promoteReplicas(): Promise<void> {
+  const clients = nodes.map((node) => new Redis(node));
+  try {
+    const roles = await Promise.all(clients.map((client) => client.role()));
+    const replicas = clients.filter((_, index) => roles[index]?.[0] === 'slave');
+    assert.equal(replicas.length, 3);
+    for (const replica of replicas) {
+      const id = await replica.cluster('MYID');
+      await replica.cluster('FAILOVER');
+      await eventually('all nodes know the new master', async () => {
+        const views = await Promise.all(clients.map((client) => client.cluster('SLOTS')));
+        return views.every((ranges) => ranges.some(([, , master]) => master?.[2] === id));
+      });
+    }
+  } finally {
+    for (const client of clients) client.disconnect();
+  }
+}
+
 describe('cluster', () => {
   const braces = '{ } {} {}x }{ {a} x{a}y {}{a} a}b {{a}} {é} é🔒'.split(' ');
   const names = [...new Set([...braces, ...randomNames(100)])];
@@ -348,16 +371,7 @@ describe('cluster', () => {
     }
     const opened = Object.entries(stores);
     const leases = await Promise.all(opened.map(([name, store]) => tryAcquire(store, name)));
-    const replicas = nodes.map((node) => new Redis(node));
-    t.after(() => replicas.forEach((replica) => void replica.disconnect()));
-    const roles = () => Promise.all(replicas.map(async (each) => String((await each.role())[0])));
-    const before = await roles();
-    const wereReplicas = replicas.filter((_, index) => before[index] === 'slave');
-    for (const replica of wereReplicas) await replica.cluster('FAILOVER');
-    await eventually('all replicas have become masters', async () => {
-      const now = await roles();
-      return now.every((role, index) => role !== before[index]);
-    });
+    await promoteReplicas();
     for (const [index, [name, store]] of opened.entries()) {
       await leases[index]?.extend();
       assert.equal(await leases[index]?.release(), true, name);
