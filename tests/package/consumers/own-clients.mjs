@@ -39,7 +39,11 @@ const clients = {
   iovalkey: () => [IoredisStore, new Iovalkey(urls.redis)],
   async glide() {
     const addresses = [{ host: '127.0.0.1', port: Number(new URL(urls.redis).port) }];
-    return [GlideStore, await GlideClient.createClient({ addresses, requestTimeout: 20_000 })];
+    const timeouts = {
+      requestTimeout: 20_000,
+      advancedConfiguration: { connectionTimeout: 10_000 },
+    };
+    return [GlideStore, await GlideClient.createClient({ addresses, ...timeouts })];
   },
   'memcache-client': () => [
     MemcacheStore,

@@ -48,7 +48,8 @@ const ioredis5 = () => ioredis(Cluster5);
 const iovalkey = () => ioredis(ValkeyCluster);
 
 async function glide() {
-  const open = () => GlideClusterClient.createClient({ addresses: nodes, requestTimeout: 30_000 });
+  const timeouts = { requestTimeout: 30_000, advancedConfiguration: { connectionTimeout: 10_000 } };
+  const open = () => GlideClusterClient.createClient({ addresses: nodes, ...timeouts });
   const [client, listener] = await Promise.all([open(), open()]);
   const close = () => {
     client.close();
