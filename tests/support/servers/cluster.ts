@@ -41,13 +41,16 @@ function startNode(): Promise<OwnServer> {
   return startProcess(redis, ['--cluster-enabled', 'yes', '--cluster-node-timeout', '60000']);
 }
 
-/** Whether each node knows all slots, and each replica has the data of its master. */
+/** Whether each node knows all slots and all replicas, and each replica has the data of its master. */
 async function allServe(nodes: readonly OwnServer[]): Promise<boolean> {
   const states = nodes.map(async ({ port }) => {
     const cluster = await ask(port, 'CLUSTER INFO');
+    const known = await ask(port, 'CLUSTER NODES');
     const replication = await ask(port, 'INFO replication');
     return (
-      /cluster_state:ok/.test(cluster ?? '') && /role:master|link_status:up/.test(replication ?? '')
+      /cluster_state:ok/.test(cluster ?? '') &&
+      known?.match(/slave/g)?.length === 3 &&
+      /role:master|link_status:up/.test(replication ?? '')
     );
   });
   return (await Promise.all(states)).every(Boolean);
