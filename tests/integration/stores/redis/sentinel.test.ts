@@ -78,14 +78,26 @@ test('after a failover, leases can be renewed and locks can be taken', async (t)
       return { name, store, lease: await tryAcquire(store, name, { ttl: 60_000 }) };
     }),
   );
+  // Sentinel may promote a replica that lags behind its master.
+  await eventually('the replicas have the locks', async () => {
+    const keys = opened.map(({ name }) => `"dlock:${name}"`).join(' ');
+    const counts = await Promise.all(group.servers.map(({ port }) => ask(port, `EXISTS ${keys}`)));
+    return counts.every((count) => count === `:${opened.length}\r\n`);
+  });
   const before = await group.master();
   const [sentinel] = group.sentinels;
-  // Sentinel refuses until it knows a replica that is up to date.
+  // Sentinel refuses until it knows a replica that it can promote.
   const failOver = () => ask(Number(sentinel?.port), `SENTINEL FAILOVER ${group.name}`);
   await eventually('the failover begins', async () => /OK/.test(`${await failOver()}`));
   await eventually(
     'another server is the master',
     async () => (await group.master()) !== before,
+    60_000,
+  );
+  // The old master accepts writes for about ten more seconds, and the clients could go on using it.
+  await eventually(
+    'the old master has become a replica',
+    async () => /role:slave/.test(`${await ask(before.port, 'INFO replication')}`),
     60_000,
   );
   for (const { name, store, lease } of opened) {
