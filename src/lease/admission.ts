@@ -4,6 +4,7 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import { clock } from '../base/clock.js';
+import { Line, type Linked } from '../base/line.js';
 import type { LockStore } from '../store.js';
 
 /** The caller of a request. */
@@ -43,37 +44,21 @@ const attemptsPerGiveBack = 4;
 /** While requests wait, the store's limit is read this often, in milliseconds, since the store may raise it. */
 const recheckAfter = 50;
 
-interface Entry {
+interface Entry extends Linked<Entry> {
   readonly caller: Caller;
   send(): void;
   reject(error: NotSent): void;
-  next?: Entry;
-}
-
-/** A first-in, first-out queue. It is a linked list, since `shift` is slow on a very long array. */
-class Line {
-  first: Entry | undefined;
-  #last: Entry | undefined;
-
-  push(entry: Entry): void {
-    if (this.first && this.#last) this.#last.next = entry;
-    else this.first = entry;
-    this.#last = entry;
-  }
-
-  shift(): Entry | undefined {
-    const { first } = this;
-    this.first = first?.next;
-    if (!this.first) this.#last = undefined;
-    return first;
-  }
 }
 
 class Admission {
   readonly #store: LockStore;
   /** When each request in flight was sent, oldest first. */
   readonly #inFlight: number[] = [];
-  readonly #lines = { repetition: new Line(), attempt: new Line(), giveBack: new Line() };
+  readonly #lines: Record<Kind, Line<Entry>> = {
+    repetition: new Line(),
+    attempt: new Line(),
+    giveBack: new Line(),
+  };
   /** How many more attempts may pass a background release. */
   #mayPass = 0;
   /** When the last caller in line gives up, at the latest. */
@@ -147,11 +132,12 @@ class Admission {
 
   #sendNext(): void {
     for (let kind = this.#nextKind; kind && this.#hasRoom; kind = this.#nextKind) {
-      const entry = this.#lines[kind].shift() as Entry;
+      const line = this.#lines[kind];
+      const entry = line.shift() as Entry;
       const { caller } = entry;
       const waited = Math.round(clock.monotonic() - caller.start);
       if (!caller.isWaiting()) entry.reject(withdrawn);
-      else if (entry.next && waited > caller.timeout * shareOfTimeout) {
+      else if (line.first && waited > caller.timeout * shareOfTimeout) {
         entry.reject(this.#notSentWithin(waited));
       } else {
         if (kind === 'giveBack') this.#mayPass = attemptsPerGiveBack;

@@ -9,6 +9,7 @@
 import { Alarm } from '../base/alarm.js';
 import { clock, type Moment, now } from '../base/clock.js';
 import { outsideCallers } from '../base/context.js';
+import { Line } from '../base/line.js';
 import { withdrawn } from '../lease/admission.js';
 import { inBackground } from '../lease/background.js';
 import { HeldLease } from '../lease/lease.js';
@@ -43,7 +44,7 @@ const mostLeases = 10;
 export class LocalQueue implements Successors, WaiterEvents {
   readonly #lock: Lock;
   readonly #local: LocalLock;
-  readonly #waiters: Waiter[] = [];
+  readonly #waiters = new Line<Waiter>();
   #isServing = false;
   readonly #wakeUps: WakeUps;
   readonly #closing = new Alarm(() => this.#close());
@@ -100,7 +101,7 @@ export class LocalQueue implements Successors, WaiterEvents {
     const { limit, wait } = waiter.options;
     // Say "held" only if the lock is known to have been held. If leases of this process keep out the first caller, they
     // also keep out the callers behind it.
-    const [first = waiter] = this.#waiters;
+    const { first = waiter } = this.#waiters;
     const isHeld =
       this.wasHeldSince(waiter.since) || this.#isFull(Math.min(limit, first.options.limit));
     if (isHeld) waiter.resolve(null);
@@ -111,12 +112,12 @@ export class LocalQueue implements Successors, WaiterEvents {
   }
 
   ended(waiter: Waiter): void {
-    const index = this.#waiters.indexOf(waiter);
-    if (index >= 0) this.#waiters.splice(index, 1);
-    if (index !== 0) return;
+    const wasFirst = waiter === this.#waiters.first;
+    this.#waiters.delete(waiter);
+    if (!wasFirst) return;
     // The present sleep was planned for that caller. The next one may have another limit, and another time to ask; and
     // if there is none, `#serve` must wake up to end.
-    const [next] = this.#waiters;
+    const next = this.#waiters.first;
     if (next?.options.limit !== waiter.options.limit) {
       this.#wakeUps.wake();
       return;
@@ -126,7 +127,7 @@ export class LocalQueue implements Successors, WaiterEvents {
   }
 
   get isBlockedByLeases(): boolean {
-    const [first] = this.#waiters;
+    const { first } = this.#waiters;
     const isHeld = this.#local.leases.some(({ deadline }) => deadline > now());
     return isHeld && first !== undefined && this.#isFull(first.options.limit);
   }
@@ -136,7 +137,7 @@ export class LocalQueue implements Successors, WaiterEvents {
    * a queue, returns the token with which that caller will ask. That token becomes the place of this process.
    */
   chooseHeir(): string | undefined {
-    const [first] = this.#waiters;
+    const { first } = this.#waiters;
     if (!first) return undefined;
     this.#isPassedOn = clock.monotonic() < this.#turnEnd && this.#turnLeases < mostLeases;
     const { patienceOfNext: patience } = this.#wakeUps;
@@ -187,7 +188,7 @@ export class LocalQueue implements Successors, WaiterEvents {
   async #serve(): Promise<void> {
     this.#isServing = true;
     this.#closing.cancel();
-    for (let first = this.#waiters[0]; first; first = this.#waiters[0]) {
+    for (let first = this.#waiters.first; first; first = this.#waiters.first) {
       try {
         await this.#serveFirst(first);
       } catch (error) {
@@ -196,7 +197,7 @@ export class LocalQueue implements Successors, WaiterEvents {
         this.#place = undefined;
         this.#isPassedOn = false;
         // The first caller asked on behalf of all callers, so all must hear of the outage.
-        for (const waiter of this.#waiters.splice(0)) waiter.reject(error);
+        while (this.#waiters.first) this.#waiters.shift()?.reject(error);
       }
     }
     this.#isServing = false;

@@ -3,6 +3,7 @@ import { onAbort } from '../base/abort.js';
 import { Alarm } from '../base/alarm.js';
 import { clock, now } from '../base/clock.js';
 import { hintsOf } from '../base/connection-hints.js';
+import type { Linked } from '../base/line.js';
 import { withdrawn } from '../lease/admission.js';
 import { type AttemptOptions, attempt, type Refusal } from '../lease/attempt.js';
 import { HeldLease } from '../lease/lease.js';
@@ -35,7 +36,9 @@ export interface WaiterEvents {
   ended(waiter: Waiter): void;
 }
 
-export class Waiter {
+export class Waiter implements Linked<Waiter> {
+  previous: Waiter | undefined;
+  next: Waiter | undefined;
   readonly options: ResolvedOptions;
   /** When the wait began. */
   readonly since = now();

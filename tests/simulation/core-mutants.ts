@@ -186,8 +186,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'the last waiter of a process is served first',
     file: 'waiting/local-queue.ts',
-    text: 'for (let first = this.#waiters[0]; first; first = this.#waiters[0]) {',
-    replacement: 'for (let first = this.#waiters.at(-1); first; first = this.#waiters.at(-1)) {',
+    text: 'await this.#serveFirst(first);',
+    replacement: 'while (first.next) first = first.next; await this.#serveFirst(first);',
   },
   {
     name: 'a waiter that is woken keeps sleeping',
