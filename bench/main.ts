@@ -13,10 +13,10 @@ import type { Message } from './measure-process.js';
 import { measures } from './measures/index.js';
 import { type Result, type Run, report, section } from './report.js';
 import { startServers } from './servers.js';
-import { buildRelease } from './versions.js';
+import { buildRelease, versions } from './versions.js';
 
-/** A measure that takes longer than this many minutes is ended. */
-const patience = 6;
+/** A measure that takes longer than this many minutes is ended. An earlier release takes as long again. */
+const patience = 6 * versions.length;
 // This file runs as built, two levels below the package.
 const resultsFile = new URL('../../RESULTS.md', import.meta.url);
 const runFile = new URL('../run.json', import.meta.url);

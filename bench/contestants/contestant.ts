@@ -41,6 +41,10 @@ export interface Session {
   section(name: string, body: () => Promise<void>): Promise<void>;
   /** Takes the lock, waiting if necessary, and renews it; resolves to what gives it back. */
   hold(name: string, ttl: number, onLost: () => void): Promise<() => Promise<void>>;
+  /** Waits for one of `limit` places of a shared lock; resolves to what gives it back. */
+  share?(name: string, limit: number): Promise<() => Promise<unknown>>;
+  /** Takes several free locks with a call that would wait for them, and gives them back. */
+  cycleAll?(names: string[]): Promise<void>;
 }
 
 /** Why some take no part where several processes do. */

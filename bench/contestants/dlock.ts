@@ -94,7 +94,7 @@ export const dlocks: readonly Contestant[] = [
   ),
 ].flat();
 
-/** These take part only in the measures of load. DynamoDB is dynalite, which says little about the service's speed. */
+/** These take part only in the measures of load and of many grants. DynamoDB is dynalite, which says little about the service's speed. */
 export const documentStores: readonly Contestant[] = [
   dlock('mongodb', 'mongodb', async (load, { mongodb }) => {
     const { MongoStore } = await load('mongodb');
@@ -127,7 +127,7 @@ export const openedStores: readonly Contestant[] = [
 ].flat();
 
 function session(core: typeof import('dlock-js'), store: LockStore): Session {
-  const { acquire, locked, tryAcquire } = core;
+  const { acquire, acquireAll, locked, tryAcquire } = core;
   return {
     async cycle(name) {
       const lease = await tryAcquire(store, name);
@@ -144,6 +144,14 @@ function session(core: typeof import('dlock-js'), store: LockStore): Session {
       return async () => {
         await lease.release();
       };
+    },
+    async share(name, limit) {
+      const lease = await acquire(store, name, { limit });
+      return () => lease.release();
+    },
+    async cycleAll(names) {
+      const leases = await acquireAll(store, names);
+      await leases.release();
     },
   };
 }

@@ -28,6 +28,17 @@ export const underLoad = [...dlocks, ...documentStores, ...all.slice(dlocks.leng
   (contestant) => isChosen(contestant) && !contestant.lacks.telling,
 );
 
+const onEveryStore = [...dlocks, ...documentStores].filter(({ server }) => server !== 'none');
+/** These stores cannot count holders. */
+const exclusive: readonly Contestant['server'][] = ['memcached', 'mysql', 'etcd'];
+
+export const sharing = [
+  ...onEveryStore.filter(({ server }) => !exclusive.includes(server)),
+  redisSemaphore,
+].filter(isChosen);
+
+export const takingSeveral = [...onEveryStore, redlock].filter(isChosen);
+
 export const fromUrl = openedStores.filter(isChosen);
 
 export function contestantNamed(name: string): Contestant {

@@ -1,4 +1,4 @@
-/** redis-semaphore's Mutex. */
+/** redis-semaphore's Mutex and Semaphore. */
 import { openIoredis } from './clients.js';
 import { type Contestant, ttl } from './contestant.js';
 
@@ -11,7 +11,7 @@ export const redisSemaphore: Contestant = {
   lacks: {},
   key: (name) => `mutex:${name}`,
   async open({ redis }) {
-    const { Mutex } = await import('redis-semaphore');
+    const { Mutex, Semaphore } = await import('redis-semaphore');
     const client = await openIoredis(redis);
     const options = { lockTimeout: ttl, acquireTimeout: 24 * 3_600_000 };
     return {
@@ -39,6 +39,11 @@ export const redisSemaphore: Contestant = {
         const mutex = new Mutex(client, name, { ...options, lockTimeout, onLockLost });
         await mutex.acquire();
         return () => mutex.release();
+      },
+      async share(name, limit) {
+        const semaphore = new Semaphore(client, name, Math.min(limit, 1e9), options);
+        await semaphore.acquire();
+        return () => semaphore.release();
       },
     };
   },

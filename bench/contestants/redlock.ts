@@ -22,6 +22,10 @@ export const redlock: Contestant = {
         const lock = await locks.acquire([key(name)], ttl);
         await lock.release();
       },
+      async cycleAll(names) {
+        const lock = await locks.acquire(names.map(key), ttl);
+        await lock.release();
+      },
       isRefused: (name) =>
         locks.acquire([key(name)], ttl, { retryCount: 0 }).then(
           () => false,

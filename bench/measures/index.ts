@@ -22,6 +22,8 @@ export const measures: { readonly [name: string]: Entry } = {
     load: () => import('./crowd.js'),
   },
   turns: { title: 'Processes that loop over one lock', load: () => import('./turns.js') },
+  sharing: { title: 'Many callers share one lock', load: () => import('./sharing.js') },
+  several: { title: 'Several locks with one call', load: () => import('./several.js') },
   'lost-reply': {
     title: 'The reply to an acquire is lost',
     load: () => import('./lost-reply.js'),
