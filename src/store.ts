@@ -172,6 +172,13 @@ export interface LockStore {
    * @internal
    */
   readonly dlockInMemory?: boolean | undefined;
+
+  /**
+   * True if simultaneous attempts on one shared lock slow each other down. Its waiting callers then ask one at a time.
+   *
+   * @internal
+   */
+  readonly dlockSerialGrants?: boolean | undefined;
 }
 
 /** Describes the process that holds a lease, for an operator who inspects the store. */

@@ -84,6 +84,10 @@ class Admission {
     });
   }
 
+  get inFlight(): number {
+    return this.#inFlight.length;
+  }
+
   get #hasRoom(): boolean {
     return this.#inFlight.length < (this.#store.maxAttemptsInFlight || 1);
   }
@@ -161,6 +165,16 @@ class Admission {
 export type Kind = 'attempt' | 'repetition' | 'giveBack';
 
 const admissions = new WeakMap<LockStore, Admission>();
+
+/**
+ * How many attempts may be sent together. They must not wait in line, where their time limits would run, and they leave
+ * room for one attempt on another lock, in case they all hang. If a store names no limit, nothing is known of its
+ * client, which may queue them.
+ */
+export function spareAttempts(store: LockStore): number {
+  const { maxAttemptsInFlight: most = Infinity } = store;
+  return most === Infinity ? 0 : most - (admissions.get(store)?.inFlight ?? 0) - 1;
+}
 
 /**
  * Calls `send` when the store has room, in the async context of this call. `send` must not throw.

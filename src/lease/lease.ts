@@ -81,7 +81,7 @@ export class HeldLease implements Lease {
   readonly #request: LockRequest;
   readonly #state: LeaseState;
   /** When `minHold` ends, by the monotonic clock, which ignores changes of the system time. */
-  readonly #minHoldEnd: number;
+  #minHoldEnd = -Infinity;
   /** The signal by which `lead` or `schedule` asks the body to stop. The lease's `signal` aborts with it. */
   readonly #recall: AbortSignal | undefined;
   #release: Promise<boolean> | undefined;
@@ -91,10 +91,15 @@ export class HeldLease implements Lease {
     const { renew, minHold, maxHold, recall } = options;
     this.#request = request;
     // `minHold` counts from the answer, when the lock was certainly taken. The ttl counts from the request.
-    this.#minHoldEnd = minHold > 0 ? clock.monotonic() + minHold : -Infinity;
+    this.startMinHold(minHold);
     this.#recall = recall;
     this.#state = new LeaseState(request, renew, this);
     this.limitHold(maxHold, request.since);
+  }
+
+  /** The lock stays taken for `minHold` milliseconds from now, even if it is released before. */
+  startMinHold(minHold: number): void {
+    if (minHold > 0) this.#minHoldEnd = clock.monotonic() + minHold;
   }
 
   /** The lease ends `maxHold` milliseconds after `start`, however often it is renewed. */
@@ -106,6 +111,11 @@ export class HeldLease implements Lease {
   tieTo(other: HeldLease): void {
     this.#state.partner = other.#state;
     other.#state.partner = this.#state;
+  }
+
+  /** From now on, the loss of the lease calls `callback`, in place of an earlier one. */
+  onLost(callback: (() => void) | undefined): void {
+    this.#state.onLost = callback;
   }
 
   /** From now on, the lease is renewed even if nothing refers to it. */

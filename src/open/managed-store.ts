@@ -72,6 +72,10 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     return 'dlockInMemory' in this.#driver.template;
   }
 
+  get dlockSerialGrants(): boolean | undefined {
+    return this.#driver.template.dlockSerialGrants;
+  }
+
   get connected(): boolean | undefined {
     const { connection } = this.#connector;
     const isOpen = connection && !this.#isClosed && !connection.pool?.isOffline;

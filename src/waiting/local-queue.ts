@@ -1,10 +1,11 @@
 /**
- * The callers in this process that wait for one lock: first come, first served. Only the first of them sends requests
- * to the store, so a thousand waiting callers cost it no more than one. If the store keeps a queue, they share one
- * place in it.
+ * The callers in this process that wait for one lock: first come, first served. While the lock is held, only the first
+ * of them sends requests to the store, so a thousand waiting callers cost it no more than one. If the store keeps a
+ * queue, they share one place in it.
  *
  * `join` adds a caller. `#serve` then makes one attempt after another for the first caller, and sleeps in between,
  * until the store notifies this process, a lease of this process ends, or it is time to ask again (`wake-ups.ts`).
+ * While the store keeps granting a shared lock, several callers ask together (`bursts.ts`).
  */
 import { Alarm } from '../base/alarm.js';
 import { clock, type Moment, now } from '../base/clock.js';
@@ -18,6 +19,7 @@ import type { ResolvedOptions } from '../lease/options.js';
 import { type Lock, LockRequest } from '../lease/request.js';
 import { noAnswer, storeErrorOf } from '../lease/store-errors.js';
 import { newToken } from '../lease/token.js';
+import { Bursts } from './bursts.js';
 import { Waiter, type WaiterEvents } from './waiter.js';
 import { WakeUps } from './wake-ups.js';
 
@@ -47,6 +49,7 @@ export class LocalQueue implements Successors, WaiterEvents {
   readonly #waiters = new Line<Waiter>();
   #isServing = false;
   readonly #wakeUps: WakeUps;
+  readonly #bursts: Bursts;
   readonly #closing = new Alarm(() => this.#close());
   /** The place of this process in the store's queue, if it has one. */
   #place: LockRequest | undefined;
@@ -73,6 +76,7 @@ export class LocalQueue implements Successors, WaiterEvents {
     // A notification can overtake the answer that gives us a place. So while we have none, all of them count.
     const isOurs = (token: string) => !this.#place || token === this.#place.token;
     this.#wakeUps = new WakeUps(lock, isOurs);
+    this.#bursts = new Bursts(lock.store);
     this.#local = LocalLock.at(lock.store, lock.name);
     this.#local.queue = this;
   }
@@ -154,6 +158,7 @@ export class LocalQueue implements Successors, WaiterEvents {
       this.#heldUntil = Math.max(this.#heldUntil, Math.min(now(), lease.deadline));
       this.#gaveUpAt += after;
     }
+    if (after > 0 && !lease.isExclusive) this.#bursts.lingers(after);
     if (release) this.#trackRelease(release, lease.isExclusive ? now() + after : -Infinity);
     // If the lock is shared, and this process has a place in the store's queue, the store notifies it when there is
     // room. But it does not notify anybody when a lease expires that was released with `after`.
@@ -207,7 +212,7 @@ export class LocalQueue implements Successors, WaiterEvents {
     this.#closeWhenIdle();
   }
 
-  /** One step for the first caller: sleeps, waits for the answer to a release, or makes an attempt. */
+  /** One step for the first caller: sleeps, waits for the answer to a release, or asks the store. */
   async #serveFirst(first: Waiter): Promise<void> {
     if (this.#isFull(first.options.limit)) {
       // Other processes must not wait behind the place of this one while it holds the lock.
@@ -220,7 +225,16 @@ export class LocalQueue implements Successors, WaiterEvents {
     const release = this.#release;
     // If the store may carry out requests in another order, an attempt right behind the release would be refused.
     if (release && !this.#lock.store.ordered) await release;
-    else await this.#ask(first, release);
+    else await (this.#askTogether(first) ?? this.#ask(first, release));
+  }
+
+  /** Makes a burst of attempts. Returns undefined if the first caller has to ask alone. */
+  #askTogether(first: Waiter): Promise<void> | undefined {
+    // While other processes want the lock, too, the store would refuse most of a burst.
+    if (this.#place || this.#wakeUps.isContended) return undefined;
+    return this.#bursts.ask(first, this.#local.leases.length)?.then((ending) => {
+      if (ending !== 'granted') this.#heldUntil = ending === 'refused' ? now() : -Infinity;
+    });
   }
 
   /**
@@ -232,6 +246,7 @@ export class LocalQueue implements Successors, WaiterEvents {
     const how = { place: this.#place, patience: this.#wakeUps.patience };
     this.#wakeUps.asking();
     const outcome = await first.attempt(how);
+    this.#bursts.count(outcome instanceof HeldLease && first.options.limit > 1 ? 1 : 0);
     const wasPassedOn = this.#isPassedOn;
     this.#isPassedOn = false;
     if (!outcome) {

@@ -1,7 +1,7 @@
 /** A caller that waits for a lock. */
 import { onAbort } from '../base/abort.js';
 import { Alarm } from '../base/alarm.js';
-import { clock, now } from '../base/clock.js';
+import { clock, type Moment, now } from '../base/clock.js';
 import { hintsOf } from '../base/connection-hints.js';
 import type { Linked } from '../base/line.js';
 import { withdrawn } from '../lease/admission.js';
@@ -27,6 +27,11 @@ const loginTime = 3_000;
  * lock of `acquireAll`.
  */
 const loginEnds = new WeakMap<object, number>();
+
+/** Whether a request that was made at `start` has failed so long after its time limit that the process was paused. */
+export function wasPausedSince(start: Moment, { timeout }: ResolvedOptions): boolean {
+  return now() - start > timeout + shortestPause;
+}
 
 /** What happens to a waiter. */
 export interface WaiterEvents {
@@ -94,8 +99,7 @@ export class Waiter implements Linked<Waiter> {
       if (!(outcome instanceof HeldLease) || outcome.held || this.#wasPaused) return outcome;
       outcome.discard();
     } catch (error) {
-      const isLate = now() - start > options.timeout + shortestPause;
-      if (!isLate || this.#wasPaused || error === withdrawn) throw error;
+      if (!wasPausedSince(start, options) || this.#wasPaused || error === withdrawn) throw error;
     }
     this.#wasPaused = true;
     return undefined;

@@ -10,7 +10,7 @@ import { Consumer, readManifest, specifiersOf } from './consumer.js';
 import { deadLinks } from './links.js';
 
 /** The highest size of `tryAcquire` with one store, and of the whole core with one store, minified and gzipped. */
-const maxBytes = { part: 20_500, whole: 27_100 };
+const maxBytes = { part: 21_000, whole: 29_000 };
 
 /** The highest size of the tarball. It has the code twice, for `import` and for `require`, the manual, and the bench's results. */
 const maxPacked = 610_000;

@@ -67,6 +67,8 @@ export class QuorumStore implements LockStore {
   readonly acquireShared?: NonNullable<LockStore['acquireShared']>;
   /** @internal */
   readonly dlockCounter: ConnectionHints;
+  /** @internal */
+  readonly dlockSerialGrants: boolean;
   readonly #stores: readonly LockStore[];
   readonly #members: Member[];
   readonly #majority: number;
@@ -89,6 +91,7 @@ export class QuorumStore implements LockStore {
       this.acquireShared = (name, token, ttl) => this.#acquire(name, token, ttl, true);
     }
     this.dlockCounter = combined(stores.map(hintsOf));
+    this.dlockSerialGrants = stores.some(({ dlockSerialGrants }) => dlockSerialGrants);
     this.#stores = [...stores];
     this.#members = stores.map((store) => new Member(store));
     this.#majority = Math.floor(stores.length / 2) + 1;

@@ -1,0 +1,82 @@
+/**
+ * Lets the callers of a shared lock ask together while the store keeps granting it. Otherwise each of them would wait
+ * for the round trips of all callers before it.
+ *
+ * The attempts of a burst take no place in the store's queue, and the store refuses them while another process has one.
+ * After a refusal, the local queue asks for its first caller alone again.
+ */
+import { clock } from '../base/clock.js';
+import { spareAttempts } from '../lease/admission.js';
+import type { LockStore } from '../store.js';
+import { type Ending, takeInOrder } from './in-order.js';
+import type { Waiter } from './waiter.js';
+
+/** Once a semaphore has been found full, a burst has one attempt for this many grants in a row. */
+const grantsPerAttempt = 3;
+
+/** The bursts of one local queue. */
+export class Bursts {
+  readonly #store: LockStore;
+  /** How many shared leases the store has granted in a row. */
+  #streak = 0;
+  /** Whether every attempt so far has brought a shared lease. */
+  #isUnbroken = true;
+  /** How many leases of this process were released with `after` or `minHold`, and still count towards the limit. */
+  #lingering = 0;
+
+  constructor(store: LockStore) {
+    this.#store = store;
+  }
+
+  /** Adds shared leases to the streak. 0 ends the streak: an attempt has had another outcome. */
+  count(leases: number): void {
+    this.#streak = leases > 0 ? this.#streak + leases : 0;
+    this.#isUnbroken &&= leases > 0;
+  }
+
+  /** A shared lease of this process has ended, but the store keeps it for another `ms` milliseconds. */
+  lingers(ms: number): void {
+    this.#lingering += 1;
+    clock.setTimer(() => this.#lingering--, ms, 'idle');
+  }
+
+  /**
+   * Makes a burst of attempts, and rejects with the error of the first that fails. Returns undefined if no other caller
+   * may ask together with `first`.
+   *
+   * @param leases how many leases on the lock this process holds.
+   */
+  ask(first: Waiter, leases: number): Promise<Ending> | undefined {
+    if (this.#streak === 0 || this.#store.dlockSerialGrants) return undefined;
+    const { limit } = first.options;
+    const room = limit - leases - this.#lingering;
+    const most = Math.min(this.#size(limit), room, spareAttempts(this.#store));
+    const callers = [first];
+    for (let { next } = first; next?.options.limit === limit; next = next.next) {
+      if (callers.length >= most) break;
+      callers.push(next);
+    }
+    return callers.length > 1 ? this.#serve(callers) : undefined;
+  }
+
+  /**
+   * How many attempts a burst may have. Readers all go at once. But other processes may hold most of a semaphore, so its
+   * bursts start small and double. After a refusal they grow more slowly, which keeps the wasted requests few.
+   */
+  #size(limit: number): number {
+    if (limit === Infinity) return limit;
+    return this.#isUnbroken ? this.#streak + 1 : Math.floor(this.#streak / grantsPerAttempt);
+  }
+
+  async #serve(callers: readonly Waiter[]): Promise<Ending> {
+    const answers = callers.map((caller) => caller.attempt({}));
+    const ending = await takeInOrder(this.#store, answers, (lease, index) => {
+      const caller = callers[index] as Waiter;
+      // A rate limit counts starts, and this caller may have waited for the answer to an earlier one.
+      lease.startMinHold(caller.options.minHold);
+      if (!caller.resolve(lease)) lease.discard();
+    });
+    this.count(ending === 'granted' ? callers.length : 0);
+    return ending;
+  }
+}

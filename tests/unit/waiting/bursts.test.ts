@@ -1,0 +1,270 @@
+/** The callers of a shared lock ask together while the store keeps granting it. */
+import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { beforeEach, describe, test } from 'node:test';
+import { acquire } from '../../../src/api/acquire.js';
+import { locked } from '../../../src/api/locked.js';
+import { settled } from '../../../src/api/settled.js';
+import { pause } from '../../../src/base/clock.js';
+import { AcquireTimeoutError, StoreError } from '../../../src/base/errors.js';
+import type { Lease } from '../../../src/lease/lease.js';
+import type { AcquireOptions } from '../../../src/lease/options.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { QuorumStore } from '../../../src/stores/quorum/index.js';
+import { thief } from '../../../src/testing/fixture.js';
+import { answeredAfter, DistantStore, type Fate, roundTrip } from '../../support/distant-store.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+import { cut, never } from '../../support/scripted-store.js';
+
+const clock = useFakeClock();
+let memory: MemoryStore;
+let store: DistantStore;
+/** The indexes of the callers, in the order in which they got their leases. */
+let served: number[];
+beforeEach(() => {
+  memory = new MemoryStore();
+  store = new DistantStore(memory);
+  served = [];
+});
+
+const reading = { limit: Infinity };
+const upTo = (length: number) => Array.from({ length }, (_, index) => index);
+const refused: Fate = () => pause(roundTrip).then(() => ({ granted: false }));
+
+/** Lets several callers wait for the lock. `options` may depend on the index of the caller. */
+function callers(count: number, options: AcquireOptions | ((index: number) => AcquireOptions)) {
+  return upTo(count).map(async (index) => {
+    const lease = await acquire(
+      store,
+      'x',
+      typeof options === 'function' ? options(index) : options,
+    );
+    served.push(index);
+    return lease;
+  });
+}
+
+const all = <T>(calls: Promise<T>[]) => clock.passing(Promise.all(calls));
+const outcomes = (calls: Promise<Lease>[]) =>
+  all(calls.map((call) => call.catch((error) => error)));
+
+/** Releases the leases among `outcomes`, and asserts that the lock is then free. */
+async function assertNoOtherHolder(outcomes: unknown[]): Promise<void> {
+  await all(outcomes.map(async (each) => (each as Partial<Lease>).release?.()));
+  assert.equal(await clock.passing(settled(store, { wait: 60_000 })), true);
+  assert.equal((await memory.acquire('x', thief, 1)).granted, true);
+}
+
+describe('how many callers ask together', () => {
+  test('readers all ask after the first grant, and are served in order', async () => {
+    await all(callers(300, reading));
+    assert.deepEqual(store.rounds, [1, 299]);
+    assert.deepEqual(served, upTo(300));
+  });
+
+  test('the bursts for a semaphore double', async () => {
+    await all(callers(40, { limit: 500 }));
+    assert.deepEqual(store.rounds, [1, 2, 4, 8, 16, 9]);
+  });
+
+  test('a burst takes only the room that the leases of its process leave', async () => {
+    callers(40, { limit: 10 });
+    await clock.advance(1_000);
+    assert.deepEqual(store.rounds, [1, 2, 4, 3]);
+  });
+
+  test('with minHold, released leases still count towards the limit', async () => {
+    const rate = { limit: 20, minHold: 1_000, wait: Infinity };
+    for (const _ of upTo(100)) void locked(store, 'x', () => {}, rate);
+    await clock.advance(900);
+    assert.deepEqual(store.rounds.slice(0, 6), [1, 2, 4, 8, 5, 1]);
+  });
+
+  test('released leases stop counting when their minHold is over', async () => {
+    const rate = { limit: 200, minHold: 15, wait: Infinity };
+    await all(upTo(1_000).map(() => locked(store, 'x', () => {}, rate)));
+    assert.ok(store.rounds.length < 40, `${store.rounds}`);
+  });
+
+  test('after a refusal, the bursts for a semaphore grow more slowly', async () => {
+    store.fates[3] = refused;
+    await all(callers(22, { limit: 500 }));
+    assert.deepEqual(store.rounds, [1, 2, 4, 1, 1, 1, 1, 1, 1, 2, 2, 3, 4, 2]);
+  });
+
+  test('after a wait for another process, readers ask alone until it seems to have gone', async () => {
+    await memory.acquire('x', thief, 100);
+    await all(callers(100, reading));
+    assert.deepEqual(store.rounds.slice(store.refusals), [...Array(9).fill(1), 91]);
+  });
+
+  test('a burst stays within the admission, and leaves room for another lock', async () => {
+    store.maxAttemptsInFlight = 9;
+    for (const index of upTo(8)) store.fates[index + 1] = () => never;
+    for (const call of callers(100, reading)) call.catch(() => {});
+    await clock.advance(100);
+    assert.deepEqual(store.rounds, [1, 8]);
+    assert.ok(await clock.passing(acquire(store, 'other', { wait: 100 })));
+  });
+
+  test('the readers of many locks do not overload the store', async () => {
+    store.maxAttemptsInFlight = 9;
+    for (const index of upTo(100)) store.fates[`page ${index}`] = answeredAfter(100);
+    const read = (index: number) =>
+      locked(store, `page ${index % 100}`, () => {}, { ...reading, wait: Infinity });
+    for (const { ran } of await all(upTo(1_000).map(read))) assert.ok(ran);
+  });
+
+  test('callers ask one at a time if the store names no limit for its attempts', async () => {
+    store.maxAttemptsInFlight = undefined;
+    await all(callers(4, reading));
+    assert.deepEqual(store.rounds, [1, 1, 1, 1]);
+  });
+
+  test('callers ask one at a time if the store prefers that, also as a member of a quorum', async () => {
+    const serial = Object.assign(store, { dlockSerialGrants: true });
+    const quorum = new QuorumStore([serial, new DistantStore(new MemoryStore())]);
+    for (const each of [serial, quorum]) await all(upTo(3).map(() => acquire(each, 'x', reading)));
+    assert.deepEqual(store.rounds, Array(6).fill(1));
+  });
+
+  test('each attempt is made in the async context of its caller', async () => {
+    const context = new AsyncLocalStorage<number>();
+    const seen: unknown[] = [];
+    store.fates.x = (send) => {
+      seen.push(context.getStore());
+      return send();
+    };
+    await all(upTo(5).map((index) => context.run(index, () => acquire(store, 'x', reading))));
+    assert.deepEqual([store.rounds, seen], [[1, 4], upTo(5)]);
+  });
+});
+
+describe('readers and writers', () => {
+  test('a burst ends before a writer of the same process', async () => {
+    const calls = callers(9, (index) => (index === 4 ? {} : reading));
+    await clock.advance(1_000);
+    assert.deepEqual(store.rounds, [1, 3]);
+    for (const call of calls) void call.then((lease) => lease.release());
+    await all(calls);
+    assert.deepEqual(served, upTo(9));
+  });
+
+  test('a writer in another process gets its turn among a stream of readers, and they get theirs', async () => {
+    let isOver = false;
+    let reads = 0;
+    const read = async () => {
+      while (!isOver)
+        await locked(store, 'x', () => pause(30 + (reads++ % 20)), {
+          ...reading,
+          wait: 2_000,
+        }).then(({ ran }) => assert.ok(ran));
+    };
+    const readers = upTo(50).map(read);
+    const other = new DistantStore(memory);
+    for (const _ of upTo(3)) {
+      const before = reads;
+      await clock.advance(500);
+      assert.ok(reads > before + 200, `${reads - before} reads`);
+      const writer = await clock.passing(acquire(other, 'x', { wait: 300 }));
+      await clock.passing(writer.release());
+    }
+    isOver = true;
+    await all(readers);
+  });
+});
+
+describe('the answers to a burst', () => {
+  test('serve the callers in order, whichever comes first', async () => {
+    store.fates[2] = answeredAfter(100);
+    const calls = callers(5, reading);
+    await clock.advance(100);
+    assert.deepEqual(served, [0, 1]);
+    await all(calls);
+    assert.deepEqual([store.rounds, served], [[1, 4], upTo(5)]);
+  });
+
+  test('grants behind a refusal are given back, and their callers ask again in order', async () => {
+    store.fates[2] = refused;
+    const leases = await all(callers(5, reading));
+    assert.deepEqual([store.rounds, served], [[1, 4, 1, 2], upTo(5)]);
+    await assertNoOtherHolder(leases);
+  });
+
+  test('an answer behind a refusal is not awaited, and its late grant is given back', async () => {
+    store.fates[1] = refused;
+    store.fates[2] = answeredAfter(3_000);
+    const leases = await all(callers(3, { ...reading, wait: 100 }));
+    await assertNoOtherHolder(leases);
+  });
+
+  test('a refusal counts as "held" for a caller whose wait ends before the next answer', async () => {
+    store.fates[1] = refused;
+    store.fates[3] = answeredAfter(1_000);
+    const [, second] = await outcomes(callers(3, { ...reading, wait: 100 }));
+    assert.ok(second instanceof AcquireTimeoutError, `${second}`);
+  });
+
+  test('a grant for a caller that has left is given back, and the others are served', async () => {
+    const leaving = new AbortController();
+    const calls = callers(5, (index) => ({
+      ...reading,
+      signal: index === 2 ? leaving.signal : undefined,
+    }));
+    const ended = outcomes(calls);
+    void pause(roundTrip + 1).then(() => leaving.abort());
+    await assertNoOtherHolder(await ended);
+    assert.deepEqual(
+      [store.rounds, served],
+      [
+        [1, 4],
+        [0, 1, 3, 4],
+      ],
+    );
+  });
+
+  test('a silent store fails all waiting callers after one timeout', async () => {
+    const calls = callers(2_000, reading);
+    store.fates.x = () => never;
+    const start = clock.monotonic();
+    const [, ...errors] = await outcomes(calls);
+    assert.equal(clock.monotonic() - start, roundTrip + store.timeout + 1);
+    for (const error of errors) assert.match(error.message, /no answer within 5000 ms/);
+  });
+
+  test('an error fails its caller and those behind it, whose grants are given back', async () => {
+    store.fates[2] = store.fates[5] = () => Promise.reject(cut);
+    const ended = await outcomes(callers(5, reading));
+    assert.deepEqual(served, [0, 1]);
+    for (const error of ended.slice(2)) assert.ok(error instanceof StoreError);
+    await assertNoOtherHolder(ended);
+  });
+
+  test('a lease that has expired behind a slow answer is replaced', async () => {
+    store.fates[1] = answeredAfter(500);
+    const leases = await all(
+      callers(3, (index) => ({ ...reading, renew: false, ttl: index === 2 ? 100 : 9_000 })),
+    );
+    assert.ok(leases.every(({ held }) => held));
+    await assertNoOtherHolder(leases);
+  });
+
+  test('minHold counts from when the caller gets its lease', async () => {
+    store.fates[1] = answeredAfter(2_000);
+    const starts: number[] = [];
+    const rate = { limit: 3, minHold: 1_000, wait: Infinity };
+    await all(upTo(9).map(() => locked(store, 'x', () => starts.push(clock.monotonic()), rate)));
+    for (const [index, start] of starts.slice(3).entries()) {
+      assert.ok(start - Number(starts[index]) >= 1_000, `${starts}`);
+    }
+  });
+
+  test('callers ask again if the process was paused during their burst', async () => {
+    store.fates[1] = () =>
+      pause(1)
+        .then(() => clock.block(6_000))
+        .then(() => never);
+    await all(callers(4, reading));
+    assert.deepEqual(served, upTo(4));
+  });
+});
