@@ -2,11 +2,14 @@
 
 import { onAbort } from '../base/abort.js';
 import { requirements } from '../base/arguments.js';
-import { clock } from '../base/clock.js';
+import { clock, now } from '../base/clock.js';
 import type { WithDurations } from '../base/duration.js';
 import { StoreError } from '../base/errors.js';
+import { spareAttempts } from '../lease/admission.js';
+import { attempt, publishAbandoned } from '../lease/attempt.js';
 import type { HeldLease } from '../lease/lease.js';
 import { HeldLeases, type Leases } from '../lease/leases.js';
+import { LocalLock } from '../lease/local-locks.js';
 import {
   type AcquireOptions,
   acquireOptions,
@@ -17,6 +20,8 @@ import {
 } from '../lease/options.js';
 import { storeError } from '../lease/store-errors.js';
 import type { LockStore } from '../store.js';
+import { type Ending, takeInOrder } from '../waiting/in-order.js';
+import { wasPausedSince } from '../waiting/waiter.js';
 import { acquireOrWait, timedOut } from './acquire.js';
 
 /**
@@ -57,7 +62,8 @@ export async function tryAcquireAll(
  * await transfer(leases.signal);
  * ```
  *
- * The locks are taken one after the other, always in the same order, whatever the order of `names`. So callers of this
+ * The locks have a fixed order, whatever the order of `names`. The call takes the first, and then tries the others
+ * together. If one is held, it gives back those that come later, and goes on one lock at a time. So callers of this
  * function never deadlock with each other; callers that take one lock while they hold another still can. The locks that
  * are taken first are renewed until all are taken.
  *
@@ -121,32 +127,85 @@ async function acquireInOrder(
   const end = clock.monotonic() + wait;
   const taken: HeldLease[] = [];
   const over = new AbortController();
-  const listening: (() => void)[] = [];
-  const endWith = (signal: AbortSignal, reason: () => unknown) =>
-    listening.push(onAbort(signal, () => over.abort(reason())));
-  const take = (name: string, wait: number) =>
-    acquireOrWait({ store, name }, { ...options, maxHold: Infinity, wait, signal: over.signal });
-  if (signal) endWith(signal, () => signal.reason);
+  const terms = { ...options, maxHold: Infinity, signal: over.signal };
+  const take = (name: string, wait: number) => acquireOrWait({ store, name }, { ...terms, wait });
+  const waitFor = (name: string) => {
+    const left = Math.max(0, Math.ceil(end - clock.monotonic()));
+    return take(name, left).catch((error) => {
+      // `wait` may have ended before the store could answer for this lock. Ask once, since only an answer can say
+      // "held".
+      if (taken.length === 0 || clock.monotonic() < end || !(error instanceof StoreError))
+        throw error;
+      return take(name, 0);
+    });
+  };
+  const keep = (lease: HeldLease) => {
+    taken.push(lease);
+    lease.onLost(() => over.abort(lostMeanwhile(lease)));
+  };
+  const stopListening = signal && onAbort(signal, () => over.abort(signal.reason));
   try {
-    for (const name of names) {
-      const left = Math.max(0, Math.ceil(end - clock.monotonic()));
-      const lease = await take(name, left).catch((error) => {
-        // `wait` may have ended before the store could answer for this lock. Ask once, since only an answer can say
-        // "held".
-        if (taken.length === 0 || clock.monotonic() < end || !(error instanceof StoreError))
-          throw error;
-        return take(name, 0);
-      });
+    // Two callers that try their locks together can both be refused, so only a caller that waits does that.
+    let isSerial = wait === 0;
+    for (let name = names[0]; name !== undefined; name = names[taken.length]) {
+      // The first lock is taken alone: callers that want the same locks then wait for it, and leave the others alone.
+      const next = isSerial || taken.length === 0 ? [] : namesToTry(store, names, taken.length);
+      if (next.length > 1) {
+        isSerial = (await tryTogether(store, next, terms, keep)) !== 'granted';
+        continue;
+      }
+      const lease = await waitFor(name);
       if (!lease) return name;
-      taken.push(lease);
-      endWith(lease.lost, () => lostMeanwhile(lease));
+      keep(lease);
     }
     for (const lease of taken) if (!lease.held) throw lostMeanwhile(lease);
-    for (const lease of taken) lease.limitHold(options.maxHold);
+    for (const lease of taken) {
+      lease.onLost(undefined);
+      lease.limitHold(options.maxHold);
+    }
     return new HeldLeases(taken.splice(0));
   } finally {
-    for (const stop of listening) stop();
+    stopListening?.();
     for (const lease of taken) lease.discard();
+  }
+}
+
+/**
+ * The names from the index `from` on that may be tried together. They end before a lock that this process holds or
+ * waits for, since a try would overtake its callers.
+ */
+function namesToTry(store: LockStore, names: readonly string[], from: number): string[] {
+  const last = Math.min(names.length, from + spareAttempts(store));
+  let end = from;
+  while (end < last && !LocalLock.find(store, names[end] as string)) end += 1;
+  return names.slice(from, end);
+}
+
+/**
+ * Tries the locks together, and passes their leases to `keep` up to the first refusal. The others are given back: a
+ * caller that kept them while it waits for an earlier lock could deadlock.
+ */
+async function tryTogether(
+  store: LockStore,
+  names: readonly string[],
+  options: ResolvedOptions,
+  keep: (lease: HeldLease) => void,
+): Promise<Ending> {
+  const { signal } = options;
+  signal?.throwIfAborted();
+  const start = now();
+  const answers = names.map((name) =>
+    attempt({ store, name }, options, { signal }).catch((error) => {
+      if (wasPausedSince(start, options)) return undefined;
+      throw error;
+    }),
+  );
+  try {
+    return await takeInOrder(store, answers, keep);
+  } catch (error) {
+    if (!signal?.aborted)
+      publishAbandoned((error as StoreError).lock, options, start, 'store-error');
+    throw error;
   }
 }
 

@@ -70,6 +70,8 @@ export class LeaseState implements LocalLease {
   #controller: AbortController | undefined;
   /** A lease that is lost together with this one. */
   partner: LeaseState | undefined;
+  /** Called when the loss is published. It costs much less than a listener on `lost`. */
+  onLost: (() => void) | undefined;
   /** Keeps a `HeldLease` from being garbage-collected while it is held. Nothing reads this field. */
   kept: object | undefined;
 
@@ -190,6 +192,7 @@ export class LeaseState implements LocalLease {
       publish('lost', this.request, (time) => ({ error: loss, heldFor: time - since }));
       this.reportEnd(undefined, left);
       this.#controller?.abort(loss);
+      this.onLost?.();
     });
     // The store may keep the lock for longer, if it rounded the ttl up or carried out the last extension late.
     if (isHeldTooLong) this.request.giveBack(left);

@@ -27,9 +27,9 @@ export const severalMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
-    name: 'acquireAll keeps its abort listeners',
+    name: 'acquireAll keeps its abort listener',
     file: 'api/all.ts',
-    text: '    for (const stop of listening) stop();\n',
+    text: '    stopListening?.();\n',
     replacement: '',
   },
   {
@@ -41,8 +41,8 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'an abort does not end the wait of acquireAll',
     file: 'api/all.ts',
-    text: 'if (signal) endWith(signal, () => signal.reason);',
-    replacement: '',
+    text: 'over.abort(signal.reason)',
+    replacement: '{}',
   },
   {
     name: 'the signal of several leases reports only the loss of the first',

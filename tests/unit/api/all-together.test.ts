@@ -1,0 +1,187 @@
+/** `acquireAll` takes its first lock, and then tries the others together. */
+import assert from 'node:assert/strict';
+import { beforeEach, describe, test } from 'node:test';
+import { acquire } from '../../../src/api/acquire.js';
+import { acquireAll, tryAcquireAll } from '../../../src/api/all.js';
+import { settled } from '../../../src/api/settled.js';
+import { pause } from '../../../src/base/clock.js';
+import { AcquireTimeoutError, StoreError } from '../../../src/base/errors.js';
+import { subscribe } from '../../../src/base/events.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { thief } from '../../../src/testing/fixture.js';
+import { answeredAfter, DistantStore, roundTrip } from '../../support/distant-store.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+import { cut, never } from '../../support/scripted-store.js';
+
+const clock = useFakeClock();
+let memory: MemoryStore;
+let store: DistantStore;
+beforeEach(() => {
+  memory = new MemoryStore();
+  store = new DistantStore(memory);
+});
+
+const names = [...'abcde'];
+
+/** Those of `names` that somebody holds. */
+async function held(): Promise<string> {
+  const token = 'a'.repeat(32);
+  let taken = '';
+  for (const name of names) {
+    if ((await memory.acquire(name, token, 1_000)).granted) await memory.release(name, token);
+    else taken += name;
+  }
+  return taken;
+}
+
+async function heldAtRest(): Promise<string> {
+  assert.equal(await clock.passing(settled(store, { wait: 60_000 })), true);
+  return held();
+}
+
+/** The error of a call, and the time until it came, in milliseconds. */
+async function failure(call: Promise<unknown>) {
+  const start = clock.monotonic();
+  const error = await clock.passing(
+    call.then(
+      () => assert.fail('it should have failed'),
+      (error) => error,
+    ),
+  );
+  return { error, after: clock.monotonic() - start };
+}
+
+describe('free locks', () => {
+  test('take two round trips, and the leases are in order', async () => {
+    const many = Array.from({ length: 100 }, (_, index) => `${index}`);
+    const leases = await clock.passing(acquireAll(store, many));
+    assert.deepEqual(store.rounds, [1, 99]);
+    assert.deepEqual(
+      [...leases].map(({ name }) => name),
+      many.toSorted(),
+    );
+  });
+
+  test('are tried in groups that leave room in the admission for another lock', async () => {
+    store.maxAttemptsInFlight = 4;
+    await clock.passing(acquireAll(store, [...'abcdefghi']));
+    assert.deepEqual(store.rounds, [1, 3, 3, 2]);
+  });
+
+  test('are taken one at a time if the store names no limit for its attempts', async () => {
+    store.maxAttemptsInFlight = undefined;
+    await clock.passing(acquireAll(store, names));
+    assert.deepEqual(store.rounds, [1, 1, 1, 1, 1]);
+  });
+
+  test('are taken one at a time by callers that do not wait, so that one of two gets them all', async () => {
+    const other = new DistantStore(memory);
+    store.fates.d = (send) => pause(2).then(send);
+    other.fates.c = (send) => pause(2).then(send);
+    const [one, two] = await clock.passing(
+      Promise.all([tryAcquireAll(store, ['a', 'c', 'd']), tryAcquireAll(other, ['b', 'c', 'd'])]),
+    );
+    assert.ok(one && !two);
+    await clock.passing(acquireAll(store, [...'xyz'], { wait: 0 }));
+    assert.deepEqual(store.rounds, Array(6).fill(1));
+  });
+});
+
+describe('if one of the locks is held', () => {
+  test('the caller keeps only the earlier ones while it waits, and then goes on one at a time', async () => {
+    await memory.acquire('c', thief, 1_000);
+    const waiting = acquireAll(store, [...names, 'f']);
+    await clock.advance(500);
+    assert.equal(await held(), 'abc');
+    await clock.passing(waiting);
+    assert.equal(await heldAtRest(), 'abcde');
+    assert.deepEqual(
+      store.rounds.filter((size) => size > 1),
+      [5],
+    );
+  });
+
+  test('two callers whose tries cross do not deadlock', async () => {
+    const other = new DistantStore(memory);
+    store.fates.d = (send) => pause(2).then(send);
+    other.fates.c = (send) => pause(2).then(send);
+    const section = async (store: DistantStore, names: string[]) =>
+      (await acquireAll(store, names, { wait: 1_000 })).release();
+    const sections = [section(store, ['a', 'c', 'd']), section(other, ['b', 'c', 'd'])];
+    assert.deepEqual(await clock.passing(Promise.all(sections)), [true, true]);
+    assert.ok(store.refusals > 0 && other.refusals > 0);
+  });
+
+  test('a slow answer behind the refusal does not prolong the wait, and its grant is given back', async () => {
+    await memory.acquire('b', thief, 60_000);
+    store.fates.d = answeredAfter(4_000);
+    const { error, after } = await failure(acquireAll(store, names, { wait: 1_000 }));
+    assert.ok(error instanceof AcquireTimeoutError);
+    assert.deepEqual([error.lock, after], ['b', 1_000]);
+    assert.equal(await heldAtRest(), 'b');
+  });
+
+  test('a caller of the same process that waits for it is not overtaken', async () => {
+    await memory.acquire('d', thief, 60_000);
+    const earlier = acquire(store, 'd');
+    await clock.advance(100);
+    const before = store.attempts.length;
+    const later = acquireAll(store, names);
+    await clock.advance(100);
+    assert.deepEqual(store.attempts.slice(before), ['a', 'b', 'c']);
+    await memory.release('d', thief);
+    await clock.passing((await clock.passing(earlier)).release());
+    await clock.passing(later);
+  });
+});
+
+describe('while the locks are tried together', () => {
+  test('a silent store fails the call after one timeout', async () => {
+    for (const name of 'bcde') store.fates[name] = () => never;
+    const { error, after } = await failure(acquireAll(store, names));
+    assert.ok(error instanceof StoreError);
+    assert.deepEqual([error.lock, after], ['b', roundTrip + store.timeout + 1]);
+  });
+
+  test('an error gives back all locks, and ends one wait for the subscribers', async (t) => {
+    const abandoned: string[] = [];
+    t.after(subscribe('abandoned', ({ name, reason }) => abandoned.push(`${name} ${reason}`)));
+    store.fates.c = store.fates.e = () => Promise.reject(cut);
+    const { error } = await failure(acquireAll(store, names));
+    assert.equal(error.lock, 'c');
+    assert.equal(await heldAtRest(), '');
+    assert.deepEqual(abandoned, ['c store-error']);
+  });
+
+  test('an abort ends the call at once, and gives back all locks', async () => {
+    const controller = new AbortController();
+    store.fates.c = answeredAfter(1_000);
+    void pause(100).then(() => controller.abort('enough'));
+    const ended = await failure(acquireAll(store, names, { signal: controller.signal }));
+    assert.deepEqual(ended, { error: 'enough', after: 100 });
+    assert.equal(await heldAtRest(), '');
+  });
+
+  test('the loss of an earlier lock ends the call at once', async () => {
+    store.fates.c = answeredAfter(4_000);
+    const { error, after } = await failure(acquireAll(store, names, { ttl: 500, renew: false }));
+    assert.match(error.message, /lock "a": it was lost before the others/);
+    assert.ok(after < 500, `${after}`);
+    assert.equal(await heldAtRest(), '');
+  });
+
+  test('a grant that comes after its ttl is requested again', async () => {
+    store.fates[2] = answeredAfter(600);
+    const leases = await clock.passing(acquireAll(store, names, { ttl: 500 }));
+    assert.ok(leases.held);
+  });
+
+  test('a pause of the process is not taken for an outage', async () => {
+    store.fates[2] = () =>
+      pause(1)
+        .then(() => clock.block(6_000))
+        .then(() => never);
+    const leases = await clock.passing(acquireAll(store, names));
+    assert.ok(leases.held);
+  });
+});
