@@ -46,11 +46,11 @@ export async function tryAcquire(
  * Takes the lock `name`. If somebody else holds it, waits until it is free.
  *
  * The callers in one process are served in the order in which they began to wait, and so are processes if the store
- * keeps a queue. A thousand waiting callers in one process send no more requests than one.
+ * keeps a queue. While the lock is held, a thousand waiting callers in one process send no more requests than one.
  *
  * @throws {@link AcquireTimeoutError} `wait` ran out while somebody else, or this process, held the lock.
  * @throws {@link StoreError} the store could not be reached, which ends the wait of all callers in this process; or
- * `wait` ran out before the store had answered.
+ * `wait` ran out before the store had answered for this caller.
  * @throws the reason of `signal`, if it aborts first.
  * @throws TypeError or RangeError for invalid arguments, before any request.
  */

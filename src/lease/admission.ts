@@ -3,7 +3,7 @@
  * releases, which skip this line, find a free connection, and an attempt whose caller has given up is never sent.
  */
 import { AsyncResource } from 'node:async_hooks';
-import { clock } from '../base/clock.js';
+import { clock, type Moment, now } from '../base/clock.js';
 import { Line, type Linked } from '../base/line.js';
 import type { LockStore } from '../store.js';
 
@@ -66,6 +66,7 @@ class Admission {
   #recheck: unknown;
   /** Whether the last request ended with an answer. This tells an overload from an outage. */
   #isAnswering = true;
+  #answeredAt: Moment = -Infinity;
 
   constructor(store: LockStore) {
     this.#store = store;
@@ -88,6 +89,10 @@ class Admission {
     return this.#inFlight.length;
   }
 
+  get answeredAt(): Moment {
+    return this.#answeredAt;
+  }
+
   get #hasRoom(): boolean {
     return this.#inFlight.length < (this.#store.maxAttemptsInFlight || 1);
   }
@@ -108,6 +113,7 @@ class Admission {
     if (index === 0) this.#inFlight.shift();
     else if (index > 0) this.#inFlight.splice(index, 1);
     this.#isAnswering = isAnswered;
+    if (isAnswered) this.#answeredAt = now();
     this.#sendNext();
   }
 
@@ -174,6 +180,11 @@ const admissions = new WeakMap<LockStore, Admission>();
 export function spareAttempts(store: LockStore): number {
   const { maxAttemptsInFlight: most = Infinity } = store;
   return most === Infinity ? 0 : most - (admissions.get(store)?.inFlight ?? 0) - 1;
+}
+
+/** When the store last answered a request that needed admission. */
+export function lastAnswerOf(store: LockStore): Moment {
+  return admissions.get(store)?.answeredAt ?? -Infinity;
 }
 
 /**

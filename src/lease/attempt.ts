@@ -25,6 +25,8 @@ export interface AttemptOptions {
   readonly patience?: number | undefined;
   /** False once the caller has stopped waiting. An attempt that is not sent by then rejects with `withdrawn`. */
   readonly isWanted?: () => boolean;
+  /** Gets the request before it is sent. */
+  readonly onRequest?: (request: LockRequest) => void;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -35,9 +37,10 @@ export interface AttemptOptions {
 export async function attempt(
   lock: Lock,
   options: ResolvedOptions,
-  { wanted, place, patience, isWanted, signal }: AttemptOptions = {},
+  { wanted, place, patience, isWanted, onRequest, signal }: AttemptOptions = {},
 ): Promise<HeldLease | Refusal> {
   const request = new LockRequest(lock, place?.token ?? newToken(), options, patience);
+  onRequest?.(request);
   const start = now();
   try {
     const answer = await request.attempt(signal, isWanted);

@@ -5,7 +5,7 @@
  * The attempts of a burst take no place in the store's queue, and the store refuses them while another process has one.
  * After a refusal, the local queue asks for its first caller alone again.
  */
-import { clock } from '../base/clock.js';
+import { clock, type Moment, now } from '../base/clock.js';
 import { spareAttempts } from '../lease/admission.js';
 import type { LockStore } from '../store.js';
 import { type Ending, takeInOrder } from './in-order.js';
@@ -23,15 +23,23 @@ export class Bursts {
   #isUnbroken = true;
   /** How many leases of this process were released with `after` or `minHold`, and still count towards the limit. */
   #lingering = 0;
+  /** When the store last granted a shared lease. */
+  grantedAt: Moment = -Infinity;
 
   constructor(store: LockStore) {
     this.#store = store;
   }
 
-  /** Adds shared leases to the streak. 0 ends the streak: an attempt has had another outcome. */
-  count(leases: number): void {
-    this.#streak = leases > 0 ? this.#streak + leases : 0;
-    this.#isUnbroken &&= leases > 0;
+  /** An attempt has brought a shared lease. */
+  granted(): void {
+    this.#streak += 1;
+    this.grantedAt = now();
+  }
+
+  /** An attempt has had another outcome. */
+  endStreak(): void {
+    this.#streak = 0;
+    this.#isUnbroken = false;
   }
 
   /** A shared lease of this process has ended, but the store keeps it for another `ms` milliseconds. */
@@ -72,11 +80,12 @@ export class Bursts {
     const answers = callers.map((caller) => caller.attempt({}));
     const ending = await takeInOrder(this.#store, answers, (lease, index) => {
       const caller = callers[index] as Waiter;
+      this.granted();
       // A rate limit counts starts, and this caller may have waited for the answer to an earlier one.
       lease.startMinHold(caller.options.minHold);
       if (!caller.resolve(lease)) lease.discard();
     });
-    this.count(ending === 'granted' ? callers.length : 0);
+    if (ending !== 'granted') this.endStreak();
     return ending;
   }
 }

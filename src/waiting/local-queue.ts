@@ -17,9 +17,10 @@ import { HeldLease } from '../lease/lease.js';
 import { type LocalLease, LocalLock, type Successors } from '../lease/local-locks.js';
 import type { ResolvedOptions } from '../lease/options.js';
 import { type Lock, LockRequest } from '../lease/request.js';
-import { noAnswer, storeErrorOf } from '../lease/store-errors.js';
+import { storeErrorOf } from '../lease/store-errors.js';
 import { newToken } from '../lease/token.js';
 import { Bursts } from './bursts.js';
+import { whyUnserved } from './unserved.js';
 import { Waiter, type WaiterEvents } from './waiter.js';
 import { WakeUps } from './wake-ups.js';
 
@@ -53,6 +54,8 @@ export class LocalQueue implements Successors, WaiterEvents {
   readonly #closing = new Alarm(() => this.#close());
   /** The place of this process in the store's queue, if it has one. */
   #place: LockRequest | undefined;
+  /** The last request that `#ask` has made. */
+  #request: LockRequest | undefined;
   /** When the present turn ends, and how many leases it has given so far. */
   #turnEnd = -Infinity;
   #turnLeases = 0;
@@ -83,7 +86,7 @@ export class LocalQueue implements Successors, WaiterEvents {
 
   /**
    * Resolves to the lease, or to null if the lock was held, and `wait` milliseconds have passed. Rejects with the
-   * reason of `signal`, with the error of an attempt, or with a StoreError if the store had not answered by then.
+   * reason of `signal`, with the error of an attempt, or with a StoreError if the store had not answered for this caller by then.
    */
   join(options: ResolvedOptions): Promise<HeldLease | null> {
     const waiter = new Waiter(this.#lock, options, this);
@@ -110,7 +113,7 @@ export class LocalQueue implements Successors, WaiterEvents {
       this.wasHeldSince(waiter.since) || this.#isFull(Math.min(limit, first.options.limit));
     if (isHeld) waiter.resolve(null);
     else if (!waiter.prolong()) {
-      const cause = noAnswer(this.#lock.store, wait);
+      const cause = whyUnserved(this.#lock.store, wait, this.#bursts.grantedAt, this.#request);
       waiter.reject(storeErrorOf(this.#lock.name, 'acquire', cause));
     }
   }
@@ -243,10 +246,14 @@ export class LocalQueue implements Successors, WaiterEvents {
    * @param release this process's last release, if it is still in flight.
    */
   async #ask(first: Waiter, release: Promise<unknown> | undefined): Promise<void> {
-    const how = { place: this.#place, patience: this.#wakeUps.patience };
+    const onRequest = (request: LockRequest) => {
+      this.#request = request;
+    };
+    const how = { place: this.#place, patience: this.#wakeUps.patience, onRequest };
     this.#wakeUps.asking();
     const outcome = await first.attempt(how);
-    this.#bursts.count(outcome instanceof HeldLease && first.options.limit > 1 ? 1 : 0);
+    if (outcome instanceof HeldLease && first.options.limit > 1) this.#bursts.granted();
+    else this.#bursts.endStreak();
     const wasPassedOn = this.#isPassedOn;
     this.#isPassedOn = false;
     if (!outcome) {

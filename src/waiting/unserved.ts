@@ -1,0 +1,30 @@
+/**
+ * Explains a wait that has run out although the lock was not known to be held. Either the store has not answered, or it
+ * was busy with callers that came earlier.
+ */
+import { type Moment, now } from '../base/clock.js';
+import { lastAnswerOf } from '../lease/admission.js';
+import type { LockRequest } from '../lease/request.js';
+import { noAnswer } from '../lease/store-errors.js';
+import type { LockStore } from '../store.js';
+
+/**
+ * Blames the store if it has been silent for most of the wait.
+ *
+ * @param grantedAt when the local queue last got a shared lease.
+ * @param request the last request that the local queue has made for its first caller.
+ */
+export function whyUnserved(
+  store: LockStore,
+  wait: number,
+  grantedAt: Moment,
+  request: LockRequest | undefined,
+): Error {
+  // Until a request is sent, it waits for admission, and the answers for other locks bring its turn nearer.
+  const sentAt = request?.isSent ? request.sentAt : Infinity;
+  const silence = now() - Math.max(grantedAt, Math.min(sentAt, lastAnswerOf(store)));
+  if (silence > wait / 2) return noAnswer(store, Math.min(silence, wait));
+  return new Error(
+    `not served within ${Math.ceil(wait)} ms: the store was busy with earlier callers`,
+  );
+}
