@@ -49,7 +49,7 @@ export type Invariant =
   | 'a waiting process renews its place in time'
   | 'a place has the limit of the first waiter'
   // Requests to the store
-  | 'only the first waiter of a process asks the store'
+  | 'only waiters that share a lock ask together'
   | 'a process does not ask for a lock that it keeps taken itself'
   | 'attempts leave room for held leases'
   | 'a lease has one extension in flight'

@@ -9,6 +9,9 @@ import type { Servers } from './servers.js';
 import type { TokenHistory } from './token-history.js';
 import { label, type TrackedLease, timerSlack } from './tracked-lease.js';
 
+/** No script has this many attempts in flight. */
+const neverReached = 1_000;
+
 export class RequestChecker {
   /** Processes that may have several acquires in flight, since not all their calls wait in a queue. */
   readonly unqueued = new Set<SimulatedProcess>();
@@ -52,8 +55,9 @@ export class RequestChecker {
     this.#tokens.used(token, process);
     if (heir) this.#tokens.used(heir, process);
     // The timeout of an attempt includes its wait for admission, which the store does not see. So if a store
-    // limits attempts, this cannot tell whether an earlier one is still awaited, and only `#checkRoom` counts them.
-    if (operation !== 'acquire' || maxAttempts === Infinity) this.#checkInFlight(process, request);
+    // allows few attempts, this cannot tell whether an earlier one is still awaited, and only `#checkRoom` counts them.
+    if (operation !== 'acquire' || maxAttempts >= neverReached)
+      this.#checkInFlight(process, request, maxAttempts);
     this.#checkLimit(process, request);
     if (operation === 'acquire') this.#checkNeed(process, request);
     if (operation === 'acquire' && token !== 'done') this.#checkRoom(process, maxAttempts);
@@ -118,8 +122,12 @@ export class RequestChecker {
     this.#report('a waiter that cannot be woken asks for a place', process.name);
   }
 
-  /** A lease has at most one extension in flight, and a queue at most one acquire. */
-  #checkInFlight(process: SimulatedProcess, { operation, name, token }: Request): void {
+  /** A lease has at most one extension in flight, and a queue at most one acquire, apart from those of a burst. */
+  #checkInFlight(
+    process: SimulatedProcess,
+    { operation, name, token }: Request,
+    maxAttempts: number,
+  ): void {
     if (token === 'done' || this.#tokens.handedOverAt(token) !== undefined) return;
     for (const [other, { process: sender, since }] of this.#inFlight) {
       if (sender !== process || other.operation !== operation || other.name !== name) continue;
@@ -129,8 +137,9 @@ export class RequestChecker {
       const isSame = other.token === token;
       if (operation === 'extend' && isSame)
         this.#report('a lease has one extension in flight', token);
-      if (operation === 'acquire' && !isSame && !this.unqueued.has(process))
-        this.#report('only the first waiter of a process asks the store', process.name);
+      const mayBeOfBurst = other.limit !== undefined && maxAttempts < Infinity;
+      if (operation === 'acquire' && !isSame && !mayBeOfBurst && !this.unqueued.has(process))
+        this.#report('only waiters that share a lock ask together', process.name);
     }
   }
 

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { ofMemcached } from './memcached/scenarios.js';
 import type { First } from './process.js';
 import { ofFleet } from './schedule/scenarios.js';
-import type { Action, Lead, Script } from './script.js';
+import type { Action, Lead, Script, Step } from './script.js';
 import { type Memory, others } from './server.js';
 import type { Fate } from './wire.js';
 
@@ -42,7 +42,7 @@ const processes = (ms: fc.Arbitrary<number>, messages = fates(ms), maxLength = 2
       ordered: fc.boolean(),
       sleeps: fc.boolean(),
       throws: fc.boolean(),
-      maxAttemptsInFlight: some(undefined, 1, 2),
+      maxAttemptsInFlight: some(undefined, 1, 2, 9, 1_000),
       sharesRefusals: fc.boolean(),
       fates: fc.array(messages, { maxLength }),
     }),
@@ -248,6 +248,44 @@ const scriptsOf = (
     steps: fc.array(fc.record({ after, process, action }), { minLength: 1, maxLength: 14 }),
   });
 
+/**
+ * Makes each step of the scripts up to `most` times at once. The stores have shared locks, and room for many attempts.
+ */
+const inBursts = (scripts: fc.Arbitrary<Script>, most: number): fc.Arbitrary<Script> =>
+  fc
+    .record({
+      script: scripts,
+      sizes: fc.array(fc.integer({ min: 1, max: most }), { minLength: 1, maxLength: 14 }),
+      maxAttemptsInFlight: some(1_000, 9, 4),
+    })
+    .map(({ script, sizes, maxAttemptsInFlight }) => ({
+      ...script,
+      server: { ...script.server, shares: true },
+      processes: script.processes.map((traits) => ({ ...traits, maxAttemptsInFlight })),
+      steps: script.steps.flatMap((step, index): Step[] => {
+        const more = 'wait' in step.action ? (sizes[index] ?? 1) - 1 : 0;
+        return [step, ...Array.from({ length: more }, () => ({ ...step, after: 0 }))];
+      }),
+    }));
+
+/** Callers that wait for a shared lock, with a few writers. Some abort while their attempts are in flight. */
+const sharer = {
+  ...take,
+  limit: some(Infinity, Infinity, 3, 6, 1),
+  wait: some(Infinity, 2_000, 300),
+  abortAfter: fc.option(fc.oneof(short, medium), { nil: undefined, freq: 2 }),
+  hold: fc.oneof(short, medium),
+};
+const sharers: fc.Arbitrary<Action> = weighted([
+  [14, sharer],
+  [1, stall],
+  [1, sleep],
+  [2, cut],
+  [2, freeze],
+  [1, evict],
+  [1, kill],
+]);
+
 const ofCore: fc.Arbitrary<Script> = fc.oneof(
   { weight: 3, arbitrary: scriptsOf(anything, duration, delay, fc.nat(2)) },
   { weight: 3, arbitrary: scriptsOf(extensions, medium, delays(3, 3, 2), some(0, 0, 0, 1)) },
@@ -255,6 +293,8 @@ const ofCore: fc.Arbitrary<Script> = fc.oneof(
   { weight: 3, arbitrary: scriptsOf(tries, delays(4, 2, 0), delay, some(0, 0, 0, 1)) },
   { weight: 3, arbitrary: inTurn(turns, false) },
   { weight: 2, arbitrary: inTurn(sharedTurns, true) },
+  { weight: 2, arbitrary: inBursts(scriptsOf(sharers, duration, delay, fc.nat(2)), 8) },
+  { weight: 1, arbitrary: inBursts(inTurn(sharedTurns, true), 5) },
 );
 
 /** `acquireAll` and `lead`, with all faults. */
@@ -279,6 +319,24 @@ const groups: fc.Arbitrary<Action> = weighted([
   [1, evictOther],
 ]);
 
+/** Callers that want so many locks that they try some together, with all faults. */
+const largeGroups: fc.Arbitrary<Action> = weighted([
+  [
+    14,
+    {
+      ...takeAll,
+      names: fc.shuffledSubarray([...others, 'd', 'e'], { minLength: 3 }),
+      hold: medium,
+    },
+  ],
+  [1, stall],
+  [1, sleep],
+  [2, cut],
+  [1, freeze],
+  [1, evictOther],
+  [1, kill],
+]);
+
 /** Leaders that soon lose the lock. */
 const leaders: fc.Arbitrary<Action> = weighted([
   [10, { ...lead, name: some('a'), body: fc.record({ ms: long, fails: some(false) }) }],
@@ -291,6 +349,7 @@ const leaders: fc.Arbitrary<Action> = weighted([
 const ofSeveral: fc.Arbitrary<Script> = fc.oneof(
   { weight: 3, arbitrary: scriptsOf(several, duration, delay, fc.nat(2)) },
   { weight: 2, arbitrary: scriptsOf(groups, medium, delays(4, 2, 0), fc.nat(2)) },
+  { weight: 3, arbitrary: inBursts(scriptsOf(largeGroups, delays(3, 3, 1), delay, fc.nat(2)), 1) },
   { weight: 2, arbitrary: scriptsOf(leaders, duration, delays(4, 2, 1), fc.nat(2)) },
 );
 
@@ -308,6 +367,8 @@ const scriptsOfQuorum = (
     })
     .map(({ members, script, processes }) => ({ ...script, members, processes }));
 
+const sharersOfQuorum: fc.Arbitrary<Action> = weighted([[14, sharer], [1, stall], ...memberFaults]);
+
 const ofQuorum: fc.Arbitrary<Script> = fc.oneof(
   { weight: 3, arbitrary: scriptsOfQuorum(anythingOfQuorum, duration, delay, fc.nat(2)) },
   {
@@ -315,6 +376,10 @@ const ofQuorum: fc.Arbitrary<Script> = fc.oneof(
     arbitrary: scriptsOfQuorum(extensionsOfQuorum, medium, delays(3, 3, 2), some(0, 0, 0, 1)),
   },
   { weight: 2, arbitrary: scriptsOfQuorum(contest, delays(4, 1, 0), delay, fc.nat(2)) },
+  {
+    weight: 1,
+    arbitrary: inBursts(scriptsOfQuorum(sharersOfQuorum, duration, delay, fc.nat(2)), 5),
+  },
 );
 
 /** Delays, with these weights for short, medium and long ones. */

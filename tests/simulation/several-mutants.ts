@@ -27,6 +27,12 @@ export const severalMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
+    name: 'acquireAll keeps the locks behind a refusal',
+    file: 'waiting/in-order.ts',
+    text: 'if (answer instanceof HeldLease) answer.discard();',
+    replacement: '',
+  },
+  {
     name: 'acquireAll keeps its abort listener',
     file: 'api/all.ts',
     text: '    stopListening?.();\n',

@@ -98,4 +98,34 @@ export const sharingMutants: readonly Mutant[] = [
     text: 'limit ?? Infinity',
     replacement: 'limit ?? 1',
   },
+  {
+    name: 'a burst keeps a lease whose caller has left',
+    file: 'waiting/bursts.ts',
+    text: 'if (!caller.resolve(lease)) lease.discard();',
+    replacement: 'caller.resolve(lease);',
+  },
+  {
+    name: 'a burst serves its last caller first',
+    file: 'waiting/bursts.ts',
+    text: 'callers.push(next);',
+    replacement: 'callers.unshift(next);',
+  },
+  {
+    name: 'a burst includes writers',
+    file: 'waiting/bursts.ts',
+    text: 'next?.options.limit === limit;',
+    replacement: 'next;',
+  },
+  {
+    name: 'a burst keeps the grants behind a refusal',
+    file: 'waiting/in-order.ts',
+    text: 'if (answer instanceof HeldLease) answer.discard();',
+    replacement: '',
+  },
+  {
+    name: 'a burst ignores a refusal, and serves the callers behind it',
+    file: 'waiting/in-order.ts',
+    text: "return lease ? 'refused' : 'late';",
+    replacement: '{ taken++; continue; }',
+  },
 ];
