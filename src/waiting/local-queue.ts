@@ -234,7 +234,7 @@ export class LocalQueue implements Successors, WaiterEvents {
   /** Makes a burst of attempts. Returns undefined if the first caller has to ask alone. */
   #askTogether(first: Waiter): Promise<void> | undefined {
     // While other processes want the lock, too, the store would refuse most of a burst.
-    if (this.#place || this.#wakeUps.isContended) return undefined;
+    if (this.#wakeUps.isContended) return undefined;
     return this.#bursts.ask(first, this.#local.leases.length)?.then((ending) => {
       if (ending !== 'granted') this.#heldUntil = ending === 'refused' ? now() : -Infinity;
     });

@@ -151,7 +151,7 @@ describe('a process whose callers have different limits', () => {
     await (await clock.passing(next)).release();
   });
 
-  test('lets all readers in, one after another', async () => {
+  test('lets all readers in', async () => {
     const readers = await clock.passing(
       Promise.all([1, 2, 3].map(() => acquire(store, 'gpu', { limit: Infinity }))),
     );

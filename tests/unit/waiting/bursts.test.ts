@@ -267,4 +267,16 @@ describe('the answers to a burst', () => {
     await all(callers(4, reading));
     assert.deepEqual(served, upTo(4));
   });
+
+  test('a refusal before such a pause does not make an outage look like "held"', async () => {
+    store.fates[1] = refused;
+    store.fates[5] = () =>
+      pause(1)
+        .then(() => clock.block(6_000))
+        .then(() => never);
+    store.fates[7] = () => never;
+    const [, , third] = await outcomes(callers(4, { ...reading, wait: 8_000 }));
+    assert.deepEqual(store.rounds, [1, 3, 1, 2, 1]);
+    assert.ok(third instanceof StoreError, `${third}`);
+  });
 });
