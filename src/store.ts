@@ -49,6 +49,9 @@ export interface LockStore {
    * How many attempts may be in flight at once: at least 1, and few enough to leave a connection for renewals and
    * releases. Further attempts wait in the core, and fail if that takes too long. The core keeps reading this property
    * while they wait. So a store can raise the limit while one of its requests needs no connection. Default: no limit.
+   *
+   * If a store has a limit, the core sends the attempts of `acquireAll`, and those of the callers that wait for a shared
+   * lock, together. Otherwise it sends them one after the other.
    */
   readonly maxAttemptsInFlight?: number | undefined;
 
