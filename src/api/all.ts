@@ -2,14 +2,11 @@
 
 import { onAbort } from '../base/abort.js';
 import { requirements } from '../base/arguments.js';
-import { clock, now } from '../base/clock.js';
+import { clock } from '../base/clock.js';
 import type { WithDurations } from '../base/duration.js';
 import { StoreError } from '../base/errors.js';
-import { spareAttempts } from '../lease/admission.js';
-import { attempt, publishAbandoned } from '../lease/attempt.js';
 import type { HeldLease } from '../lease/lease.js';
 import { HeldLeases, type Leases } from '../lease/leases.js';
-import { LocalLock } from '../lease/local-locks.js';
 import {
   type AcquireOptions,
   acquireOptions,
@@ -20,8 +17,7 @@ import {
 } from '../lease/options.js';
 import { storeError } from '../lease/store-errors.js';
 import type { LockStore } from '../store.js';
-import { type Ending, takeInOrder } from '../waiting/in-order.js';
-import { wasPausedSince } from '../waiting/waiter.js';
+import { namesToTry, tryTogether } from '../waiting/several.js';
 import { acquireOrWait, timedOut } from './acquire.js';
 
 /**
@@ -129,9 +125,9 @@ async function acquireInOrder(
   const over = new AbortController();
   const terms = { ...options, maxHold: Infinity, signal: over.signal };
   const take = (name: string, wait: number) => acquireOrWait({ store, name }, { ...terms, wait });
+  const left = () => Math.max(0, Math.ceil(end - clock.monotonic()));
   const waitFor = (name: string) => {
-    const left = Math.max(0, Math.ceil(end - clock.monotonic()));
-    return take(name, left).catch((error) => {
+    return take(name, left()).catch((error) => {
       // `wait` may have ended before the store could answer for this lock. Ask once, since only an answer can say
       // "held".
       if (taken.length === 0 || clock.monotonic() < end || !(error instanceof StoreError))
@@ -149,9 +145,10 @@ async function acquireInOrder(
     let isSerial = wait === 0;
     for (let name = names[0]; name !== undefined; name = names[taken.length]) {
       // The first lock is taken alone: callers that want the same locks then wait for it, and leave the others alone.
-      const next = isSerial || taken.length === 0 ? [] : namesToTry(store, names, taken.length);
+      const next =
+        isSerial || taken.length === 0 ? [] : namesToTry(store, names, taken.length, terms);
       if (next.length > 1) {
-        isSerial = (await tryTogether(store, next, terms, keep)) !== 'granted';
+        isSerial = (await tryTogether(store, next, { ...terms, wait: left() }, keep)) !== 'granted';
         continue;
       }
       const lease = await waitFor(name);
@@ -167,45 +164,6 @@ async function acquireInOrder(
   } finally {
     stopListening?.();
     for (const lease of taken) lease.discard();
-  }
-}
-
-/**
- * The names from the index `from` on that may be tried together. They end before a lock that this process holds or
- * waits for, since a try would overtake its callers.
- */
-function namesToTry(store: LockStore, names: readonly string[], from: number): string[] {
-  const last = Math.min(names.length, from + spareAttempts(store));
-  let end = from;
-  while (end < last && !LocalLock.find(store, names[end] as string)) end += 1;
-  return names.slice(from, end);
-}
-
-/**
- * Tries the locks together, and passes their leases to `keep` up to the first refusal. The others are given back: a
- * caller that kept them while it waits for an earlier lock could deadlock.
- */
-async function tryTogether(
-  store: LockStore,
-  names: readonly string[],
-  options: ResolvedOptions,
-  keep: (lease: HeldLease) => void,
-): Promise<Ending> {
-  const { signal } = options;
-  signal?.throwIfAborted();
-  const start = now();
-  const answers = names.map((name) =>
-    attempt({ store, name }, options, { signal }).catch((error) => {
-      if (wasPausedSince(start, options)) return undefined;
-      throw error;
-    }),
-  );
-  try {
-    return await takeInOrder(store, answers, keep);
-  } catch (error) {
-    if (!signal?.aborted)
-      publishAbandoned((error as StoreError).lock, options, start, 'store-error');
-    throw error;
   }
 }
 

@@ -99,7 +99,7 @@ export class HeldLease implements Lease {
 
   /** The lock stays taken for `minHold` milliseconds from now, even if it is released before. */
   startMinHold(minHold: number): void {
-    if (minHold > 0) this.#minHoldEnd = clock.monotonic() + minHold;
+    this.#minHoldEnd = minHold > 0 ? clock.monotonic() + minHold : -Infinity;
   }
 
   /** The lease ends `maxHold` milliseconds after `start`, however often it is renewed. */

@@ -6,12 +6,11 @@
  * After a refusal, the local queue asks for its first caller alone again.
  */
 import { clock, type Moment, now } from '../base/clock.js';
-import { spareAttempts } from '../lease/admission.js';
 import type { LockStore } from '../store.js';
-import { type Ending, takeInOrder } from './in-order.js';
+import { type Ending, mostTogether, takeInOrder } from './in-order.js';
 import type { Waiter } from './waiter.js';
 
-/** Once a semaphore has been found full, a burst has one attempt for this many grants in a row. */
+/** Bursts that grow slowly have one attempt for this many grants in a row. */
 const grantsPerAttempt = 3;
 
 /** The bursts of one local queue. */
@@ -21,6 +20,8 @@ export class Bursts {
   #streak = 0;
   /** Whether every attempt so far has brought a shared lease. */
   #isUnbroken = true;
+  /** Whether a burst has ended because an answer or its callers were slow. */
+  #wasLate = false;
   /** How many leases of this process were released with `after` or `minHold`, and still count towards the limit. */
   #lingering = 0;
   /** When the store last granted a shared lease. */
@@ -58,7 +59,7 @@ export class Bursts {
     if (this.#streak === 0 || this.#store.dlockSerialGrants) return undefined;
     const { limit } = first.options;
     const room = limit - leases - this.#lingering;
-    const most = Math.min(this.#size(limit), room, spareAttempts(this.#store));
+    const most = Math.min(this.#size(limit), room, mostTogether(this.#store, first.options));
     const callers = [first];
     for (let { next } = first; next?.options.limit === limit; next = next.next) {
       if (callers.length >= most) break;
@@ -69,10 +70,11 @@ export class Bursts {
 
   /**
    * How many attempts a burst may have. Readers all go at once. But other processes may hold most of a semaphore, so its
-   * bursts start small and double. After a refusal they grow more slowly, which keeps the wasted requests few.
+   * bursts start small and double. After a refusal they grow more slowly, which keeps the wasted requests few. So do
+   * those of readers after a burst that was late.
    */
   #size(limit: number): number {
-    if (limit === Infinity) return limit;
+    if (limit === Infinity && !this.#wasLate) return limit;
     return this.#isUnbroken ? this.#streak + 1 : Math.floor(this.#streak / grantsPerAttempt);
   }
 
@@ -83,9 +85,10 @@ export class Bursts {
       this.granted();
       // A rate limit counts starts, and this caller may have waited for the answer to an earlier one.
       lease.startMinHold(caller.options.minHold);
-      if (!caller.resolve(lease)) lease.discard();
+      return caller.resolve(lease);
     });
     if (ending !== 'granted') this.endStreak();
+    this.#wasLate ||= ending === 'late';
     return ending;
   }
 }

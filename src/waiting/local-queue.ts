@@ -105,7 +105,7 @@ export class LocalQueue implements Successors, WaiterEvents {
   }
 
   timedOut(waiter: Waiter): void {
-    const { limit, wait } = waiter.options;
+    const { limit } = waiter.options;
     // Say "held" only if the lock is known to have been held. If leases of this process keep out the first caller, they
     // also keep out the callers behind it.
     const { first = waiter } = this.#waiters;
@@ -113,7 +113,7 @@ export class LocalQueue implements Successors, WaiterEvents {
       this.wasHeldSince(waiter.since) || this.#isFull(Math.min(limit, first.options.limit));
     if (isHeld) waiter.resolve(null);
     else if (!waiter.prolong()) {
-      const cause = whyUnserved(this.#lock.store, wait, this.#bursts.grantedAt, this.#request);
+      const cause = whyUnserved(this.#lock.store, waiter, this.#bursts.grantedAt, this.#request);
       waiter.reject(storeErrorOf(this.#lock.name, 'acquire', cause));
     }
   }

@@ -2,11 +2,12 @@
  * Explains a wait that has run out although the lock was not known to be held. Either the store has not answered, or it
  * was busy with callers that came earlier.
  */
-import { type Moment, now } from '../base/clock.js';
+import type { Moment } from '../base/clock.js';
 import { lastAnswerOf } from '../lease/admission.js';
 import type { LockRequest } from '../lease/request.js';
 import { noAnswer } from '../lease/store-errors.js';
 import type { LockStore } from '../store.js';
+import type { Waiter } from './waiter.js';
 
 /**
  * Blames the store if it has been silent for most of the wait.
@@ -16,13 +17,14 @@ import type { LockStore } from '../store.js';
  */
 export function whyUnserved(
   store: LockStore,
-  wait: number,
+  { since, options: { wait } }: Waiter,
   grantedAt: Moment,
   request: LockRequest | undefined,
 ): Error {
   // Until a request is sent, it waits for admission, and the answers for other locks bring its turn nearer.
   const sentAt = request?.isSent ? request.sentAt : Infinity;
-  const silence = now() - Math.max(grantedAt, Math.min(sentAt, lastAnswerOf(store)));
+  // Not `now()`: while the event loop is blocked, the store's answers stay unread.
+  const silence = since + wait - Math.max(grantedAt, Math.min(sentAt, lastAnswerOf(store)));
   if (silence > wait / 2) return noAnswer(store, Math.min(silence, wait));
   return new Error(
     `not served within ${Math.ceil(wait)} ms: the store was busy with earlier callers`,

@@ -29,7 +29,7 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll keeps the locks behind a refusal',
     file: 'waiting/in-order.ts',
-    text: 'if (answer instanceof HeldLease) answer.discard();',
+    text: 'await lease?.release().catch(() => {});',
     replacement: '',
   },
   {
@@ -41,8 +41,8 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll waits for the full time at each lock',
     file: 'api/all.ts',
-    text: 'const left = Math.max(0, Math.ceil(end - clock.monotonic()));',
-    replacement: 'const left = wait;',
+    text: 'const left = () => Math.max(0, Math.ceil(end - clock.monotonic()));',
+    replacement: 'const left = () => wait;',
   },
   {
     name: 'an abort does not end the wait of acquireAll',

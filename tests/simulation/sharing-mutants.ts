@@ -101,8 +101,8 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst keeps a lease whose caller has left',
     file: 'waiting/bursts.ts',
-    text: 'if (!caller.resolve(lease)) lease.discard();',
-    replacement: 'caller.resolve(lease);',
+    text: 'return caller.resolve(lease);',
+    replacement: 'return caller.resolve(lease) || true;',
   },
   {
     name: 'a burst serves its last caller first',
@@ -119,13 +119,13 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst keeps the grants behind a refusal',
     file: 'waiting/in-order.ts',
-    text: 'if (answer instanceof HeldLease) answer.discard();',
+    text: 'await lease?.release().catch(() => {});',
     replacement: '',
   },
   {
     name: 'a burst ignores a refusal, and serves the callers behind it',
     file: 'waiting/in-order.ts',
     text: "return lease ? 'refused' : 'late';",
-    replacement: '{ taken++; continue; }',
+    replacement: 'continue;',
   },
 ];

@@ -121,6 +121,14 @@ describe('if one of the locks is held', () => {
     assert.equal(await heldAtRest(), 'b');
   });
 
+  test('the later locks are released at once, however many there are, and even with minHold', async () => {
+    await memory.acquire('b', thief, 60_000);
+    const many = [...names, ...Array.from({ length: 200 }, (_, index) => `b ${index}`)];
+    const ended = failure(acquireAll(store, many, { wait: 3 * roundTrip, minHold: 9_000 }));
+    assert.equal((await ended).error.lock, 'b');
+    assert.equal(await held(), 'ab');
+  });
+
   test('a caller of the same process that waits for it is not overtaken', async () => {
     await memory.acquire('d', thief, 60_000);
     const earlier = acquire(store, 'd');
@@ -143,6 +151,18 @@ describe('while the locks are tried together', () => {
     assert.deepEqual([error.lock, after], ['b', roundTrip + store.timeout + 1]);
   });
 
+  test('a request that hangs is made once more when the wait is over', async () => {
+    store.fates[1] = () => never;
+    const start = clock.monotonic();
+    await clock.passing(acquireAll(store, names, { wait: 500 }));
+    assert.equal(clock.monotonic() - start, 500 + 4 * roundTrip);
+  });
+
+  test('prompt answers count, even if the wait ends before them', async () => {
+    await clock.passing(acquireAll(store, names, { wait: roundTrip + 1 }));
+    assert.deepEqual(store.rounds, [1, 4]);
+  });
+
   test('an error gives back all locks, and ends one wait for the subscribers', async (t) => {
     const abandoned: string[] = [];
     t.after(subscribe('abandoned', ({ name, reason }) => abandoned.push(`${name} ${reason}`)));
@@ -153,12 +173,15 @@ describe('while the locks are tried together', () => {
     assert.deepEqual(abandoned, ['c store-error']);
   });
 
-  test('an abort ends the call at once, and gives back all locks', async () => {
+  test('an abort ends the call at once, and gives back all locks', async (t) => {
+    const abandoned: string[] = [];
+    t.after(subscribe('abandoned', ({ name, reason }) => abandoned.push(`${name} ${reason}`)));
     const controller = new AbortController();
     store.fates.c = answeredAfter(1_000);
     void pause(100).then(() => controller.abort('enough'));
     const ended = await failure(acquireAll(store, names, { signal: controller.signal }));
     assert.deepEqual(ended, { error: 'enough', after: 100 });
+    assert.deepEqual(abandoned, ['c abort']);
     assert.equal(await heldAtRest(), '');
   });
 

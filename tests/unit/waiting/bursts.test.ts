@@ -115,6 +115,14 @@ describe('how many callers ask together', () => {
     for (const { ran } of await all(upTo(1_000).map(read))) assert.ok(ran);
   });
 
+  test('a short ttl or timeout makes the bursts smaller', async () => {
+    await all(callers(50, { ...reading, ttl: 300 }));
+    assert.deepEqual(store.rounds, [1, 20, 20, 9]);
+    store = Object.assign(new DistantStore(memory), { timeout: 450 });
+    await all(callers(50, reading));
+    assert.deepEqual(store.rounds, [1, 30, 19]);
+  });
+
   test('callers ask one at a time if the store names no limit for its attempts', async () => {
     store.maxAttemptsInFlight = undefined;
     await all(callers(4, reading));
@@ -240,17 +248,32 @@ describe('the answers to a burst', () => {
     await assertNoOtherHolder(ended);
   });
 
-  test('a lease that has expired behind a slow answer is replaced', async () => {
-    store.fates[1] = answeredAfter(500);
-    const leases = await all(
-      callers(3, (index) => ({ ...reading, renew: false, ttl: index === 2 ? 100 : 9_000 })),
-    );
-    assert.ok(leases.every(({ held }) => held));
+  test('grants behind a stalled answer are given back, and the next bursts start small', async () => {
+    store.fates[1] = (send) => pause(4_000).then(send);
+    const calls = callers(10, reading);
+    await clock.passing((await clock.passing(calls[0] as Promise<Lease>)).release());
+    const writer = await clock.passing(acquire(new DistantStore(memory), 'x', { wait: 400 }));
+    await clock.passing(writer.release());
+    await all(calls);
+    assert.deepEqual([store.rounds, served], [[1, 9, 1, 1, 1, 1, 1, 1, 2], upTo(10)]);
+  });
+
+  test('callers that block the event loop let a lease on another lock be renewed in between', async () => {
+    const other = await clock.passing(acquire(store, 'other', { ttl: 1_000 }));
+    const read = () => locked(store, 'x', () => clock.block(10), { ...reading, wait: Infinity });
+    await all(upTo(300).map(read));
+    assert.equal(await clock.passing(other.release()), true);
+  });
+
+  test('a lease that has spent a tenth of its ttl behind a slow answer is replaced', async () => {
+    store.fates[1] = answeredAfter(200);
+    const leases = await all(callers(3, { ...reading, renew: false, ttl: 1_000 }));
+    assert.ok(Number(leases[2]?.remaining) > 900);
     await assertNoOtherHolder(leases);
   });
 
   test('minHold counts from when the caller gets its lease', async () => {
-    store.fates[1] = answeredAfter(2_000);
+    store.fates[1] = answeredAfter(200);
     const starts: number[] = [];
     const rate = { limit: 3, minHold: 1_000, wait: Infinity };
     await all(upTo(9).map(() => locked(store, 'x', () => starts.push(clock.monotonic()), rate)));

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
+import { pause } from '../../../src/base/clock.js';
 import { StoreError } from '../../../src/base/errors.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { answeredAfter, DistantStore } from '../../support/distant-store.js';
@@ -48,10 +49,17 @@ test('names earlier callers if they keep the store busy with other locks', async
   assert.deepEqual(await causes(150, (index) => acquire(store, `${index}`, { wait })), [busy]);
 });
 
+test('does not blame the store for a blocked event loop at the end of the wait', async () => {
+  store.maxAttemptsInFlight = undefined;
+  void pause(902).then(() => clock.block(2_000));
+  store.fates[90] = () => never;
+  assert.deepEqual(await causes(150, read), [busy]);
+});
+
 test('says for how long the store has been silent, if it has stopped answering early in the wait', async () => {
   store.maxAttemptsInFlight = 1;
   store.fates[20] = () => never;
-  assert.deepEqual(await causes(150, read), ['no answer within 801 ms']);
+  assert.deepEqual(await causes(150, read), ['no answer within 800 ms']);
 });
 
 test('blames the store if the request for this lock hangs, although other locks are granted', async () => {
