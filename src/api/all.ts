@@ -17,7 +17,7 @@ import {
 } from '../lease/options.js';
 import { storeError } from '../lease/store-errors.js';
 import type { LockStore } from '../store.js';
-import { namesToTry, tryTogether } from '../waiting/several.js';
+import { JointTries } from '../waiting/joint-tries.js';
 import { acquireOrWait, timedOut } from './acquire.js';
 
 /**
@@ -59,9 +59,9 @@ export async function tryAcquireAll(
  * ```
  *
  * The locks have a fixed order, whatever the order of `names`. The call takes the first, and then tries the others
- * together. If one is held, it gives back those that come later, and goes on one lock at a time. So callers of this
- * function never deadlock with each other; callers that take one lock while they hold another still can. The locks that
- * are taken first are renewed until all are taken.
+ * together. If one is held or its answer stalls, it gives back those that come later, and goes on one lock at a time.
+ * So callers of this function never deadlock with each other; callers that take one lock while they hold another still
+ * can. The locks that are taken first are renewed until all are taken.
  *
  * @param names at least one name. A name is any text that is not empty and does not begin with NUL. A name that is
  * given twice counts once.
@@ -141,17 +141,14 @@ async function acquireInOrder(
   };
   const stopListening = signal && onAbort(signal, () => over.abort(signal.reason));
   try {
-    // Two callers that try their locks together can both be refused, so only a caller that waits does that.
-    let isSerial = wait === 0;
+    const tries = new JointTries(store, terms);
     for (let name = names[0]; name !== undefined; name = names[taken.length]) {
-      // The first lock is taken alone: callers that want the same locks then wait for it, and leave the others alone.
-      const next =
-        isSerial || taken.length === 0 ? [] : namesToTry(store, names, taken.length, terms);
+      const next = tries.namesToTry(names, taken.length);
       if (next.length > 1) {
-        isSerial = (await tryTogether(store, next, { ...terms, wait: left() }, keep)) !== 'granted';
+        await tries.tryAll(next, left(), keep);
         continue;
       }
-      const lease = await waitFor(name);
+      const lease = await tries.askAlone(name, waitFor);
       if (!lease) return name;
       keep(lease);
     }

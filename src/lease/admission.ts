@@ -176,10 +176,13 @@ const admissions = new WeakMap<LockStore, Admission>();
  * How many attempts may be sent together. They must not wait in line, where their time limits would run, and they leave
  * room for one attempt on another lock, in case they all hang. If a store names no limit, nothing is known of its
  * client, which may queue them.
+ *
+ * @param most how many attempts may then be in flight, including those of other callers.
  */
-export function spareAttempts(store: LockStore): number {
-  const { maxAttemptsInFlight: most = Infinity } = store;
-  return most === Infinity ? 0 : most - (admissions.get(store)?.inFlight ?? 0) - 1;
+export function spareAttempts(store: LockStore, most: number): number {
+  const { maxAttemptsInFlight: limit = Infinity } = store;
+  if (limit === Infinity) return 0;
+  return Math.min(most, limit - 1) - (admissions.get(store)?.inFlight ?? 0);
 }
 
 /** When the store last answered a request that needed admission. */

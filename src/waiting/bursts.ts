@@ -8,6 +8,7 @@
 import { clock, type Moment, now } from '../base/clock.js';
 import type { LockStore } from '../store.js';
 import { type Ending, mostTogether, takeInOrder } from './in-order.js';
+import { PendingGrant } from './pending-grant.js';
 import type { Waiter } from './waiter.js';
 
 /** Bursts that grow slowly have one attempt for this many grants in a row. */
@@ -79,8 +80,8 @@ export class Bursts {
   }
 
   async #serve(callers: readonly Waiter[]): Promise<Ending> {
-    const answers = callers.map((caller) => caller.attempt({}));
-    const ending = await takeInOrder(this.#store, answers, (lease, index) => {
+    const grants = callers.map((caller) => new PendingGrant(this.#store, caller.attempt({})));
+    const ending = await takeInOrder(grants, (lease, index) => {
       const caller = callers[index] as Waiter;
       this.granted();
       // A rate limit counts starts, and this caller may have waited for the answer to an earlier one.

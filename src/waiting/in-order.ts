@@ -1,14 +1,10 @@
 /** Attempts that are sent together. Their answers are read as if they had been sent one after the other. */
 import { clock, pause } from '../base/clock.js';
 import { spareAttempts } from '../lease/admission.js';
-import type { Refusal } from '../lease/attempt.js';
-import { inBackground } from '../lease/background.js';
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
 import type { LockStore } from '../store.js';
-
-/** Undefined if the attempt has to be made again, since the process was paused. */
-type Answer = HeldLease | Refusal | undefined;
+import type { PendingGrant } from './pending-grant.js';
 
 /**
  * - `granted`: every attempt has brought a lease.
@@ -18,18 +14,16 @@ type Answer = HeldLease | Refusal | undefined;
 export type Ending = 'granted' | 'refused' | 'late';
 
 /**
- * One attempt is sent for this many milliseconds of the ttl or the timeout, whichever is shorter. Sending the attempts,
+ * A store has one attempt in flight for this many milliseconds of the ttl or the timeout, whichever is shorter. Sending the attempts,
  * reading their answers and releasing the leases must take only a small part of that time.
  */
 const timePerAttempt = 15;
-/** An answer counts as stalled after this many milliseconds. */
-export const stalledAfter = 250;
 /** After this many milliseconds, the event loop gets a turn, so that the callers' work cannot hold up renewals. */
 const longestBlock = 20;
 
 /** How many attempts with these options may be sent together now. */
 export function mostTogether(store: LockStore, { ttl, timeout }: ResolvedOptions): number {
-  return Math.min(spareAttempts(store), Math.floor(Math.min(ttl, timeout) / timePerAttempt));
+  return spareAttempts(store, Math.floor(Math.min(ttl, timeout) / timePerAttempt));
 }
 
 /**
@@ -43,19 +37,17 @@ export function mostTogether(store: LockStore, { ttl, timeout }: ResolvedOptions
  * @param end once it resolves, no further answer is awaited.
  */
 export async function takeInOrder(
-  store: LockStore,
-  answers: readonly Promise<Answer>[],
+  grants: readonly PendingGrant[],
   take: (lease: HeldLease, index: number) => boolean,
   end?: Promise<void>,
 ): Promise<Ending> {
-  const grants = answers.map((answer) => new Grant(store, answer));
   let pauseAt: number | undefined;
   try {
     for (const [index, grant] of grants.entries()) {
-      const lease = await (end ? Promise.race([answers[index], end]) : answers[index]);
+      const lease = await (end ? Promise.race([grant.answer, end]) : grant.answer);
       if (!(lease instanceof HeldLease)) return lease ? 'refused' : 'late';
       if (!lease.held) return 'late';
-      if (take(lease, index)) grant.taken();
+      if (take(lease, index)) grant.forget();
       pauseAt ??= clock.monotonic() + longestBlock;
       if (clock.monotonic() < pauseAt) continue;
       await pause(1);
@@ -64,42 +56,5 @@ export async function takeInOrder(
     return 'granted';
   } finally {
     for (const grant of grants) grant.release();
-  }
-}
-
-/**
- * The lease that an attempt may bring, until it is taken. It is released if it has to wait for long behind a stalled
- * answer: it would keep others out meanwhile, and its caller would get less of its ttl.
- */
-class Grant {
-  readonly #store: LockStore;
-  /** Undefined once the lease has been taken or released. */
-  #lease: Promise<HeldLease | undefined> | undefined;
-  #timer: unknown;
-
-  constructor(store: LockStore, answer: Promise<Answer>) {
-    this.#store = store;
-    const arrived = (lease: Answer) => {
-      if (!(lease instanceof HeldLease)) return undefined;
-      const ms = Math.min(stalledAfter, lease.remaining / 10);
-      if (this.#lease) this.#timer = clock.setTimer(() => this.release(), ms, 'idle');
-      return lease;
-    };
-    this.#lease = answer.then(arrived, () => undefined);
-  }
-
-  taken(): void {
-    this.#lease = undefined;
-    clock.clearTimer(this.#timer);
-  }
-
-  /** Unlike `discard`, this does not wait behind other background releases: the caller may soon ask for the lock again. */
-  release(): void {
-    const released = this.#lease?.then(async (lease) => {
-      lease?.startMinHold(0);
-      await lease?.release().catch(() => {});
-    });
-    this.taken();
-    if (released) void inBackground(this.#store, released);
   }
 }

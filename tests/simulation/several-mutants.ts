@@ -28,7 +28,7 @@ export const severalMutants: readonly Mutant[] = [
   },
   {
     name: 'acquireAll keeps the locks behind a refusal',
-    file: 'waiting/in-order.ts',
+    file: 'waiting/pending-grant.ts',
     text: 'await lease?.release().catch(() => {});',
     replacement: '',
   },

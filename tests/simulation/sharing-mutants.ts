@@ -118,7 +118,7 @@ export const sharingMutants: readonly Mutant[] = [
   },
   {
     name: 'a burst keeps the grants behind a refusal',
-    file: 'waiting/in-order.ts',
+    file: 'waiting/pending-grant.ts',
     text: 'await lease?.release().catch(() => {});',
     replacement: '',
   },

@@ -158,6 +158,20 @@ describe('while the locks are tried together', () => {
     assert.equal(clock.monotonic() - start, 500 + 4 * roundTrip);
   });
 
+  test('a grant whose answer comes after the end of the wait is not taken for another holder', async () => {
+    store.fates[2] = answeredAfter(800);
+    const leases = await clock.passing(acquireAll(store, names, { wait: 500 }));
+    assert.deepEqual([leases.held, store.refusals], [true, 1]);
+  });
+
+  test('an abort also ends the wait for such an answer', async () => {
+    const controller = new AbortController();
+    store.fates[2] = answeredAfter(4_000);
+    void pause(600).then(() => controller.abort('enough'));
+    const ended = await failure(acquireAll(store, names, { wait: 500, signal: controller.signal }));
+    assert.deepEqual(ended, { error: 'enough', after: 600 });
+  });
+
   test('prompt answers count, even if the wait ends before them', async () => {
     await clock.passing(acquireAll(store, names, { wait: roundTrip + 1 }));
     assert.deepEqual(store.rounds, [1, 4]);

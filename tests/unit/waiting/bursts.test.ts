@@ -123,6 +123,13 @@ describe('how many callers ask together', () => {
     assert.deepEqual(store.rounds, [1, 30, 19]);
   });
 
+  test('the bursts for several locks share that limit', async () => {
+    await all(
+      upTo(90).map((index) => acquire(store, `page ${index % 3}`, { ...reading, ttl: 300 })),
+    );
+    assert.ok(Math.max(...store.rounds) <= 20 + 2, `${store.rounds}`);
+  });
+
   test('callers ask one at a time if the store names no limit for its attempts', async () => {
     store.maxAttemptsInFlight = undefined;
     await all(callers(4, reading));

@@ -1,0 +1,108 @@
+/** Tries several locks together, for a caller of `acquireAll` that already has the locks before them. */
+import { onAbort } from '../base/abort.js';
+import { type Moment, now } from '../base/clock.js';
+import { attempt, publishAbandoned } from '../lease/attempt.js';
+import type { HeldLease } from '../lease/lease.js';
+import { LocalLock } from '../lease/local-locks.js';
+import type { ResolvedOptions } from '../lease/options.js';
+import type { LockStore } from '../store.js';
+import { mostTogether, takeInOrder } from './in-order.js';
+import { PendingGrant, stalledAfter } from './pending-grant.js';
+import { Sleep } from './sleep.js';
+import { wasPausedSince } from './waiter.js';
+
+/** The tries of one call. */
+export class JointTries {
+  readonly #store: LockStore;
+  readonly #options: ResolvedOptions;
+  /** The last group of tries, by name. */
+  #grants = new Map<string, PendingGrant>();
+  /** Whether the caller takes its remaining locks one at a time. */
+  #isSerial: boolean;
+
+  constructor(store: LockStore, options: ResolvedOptions) {
+    this.#store = store;
+    this.#options = options;
+    // Two callers that try their locks together can both be refused, so only a caller that waits does that.
+    this.#isSerial = options.wait === 0;
+  }
+
+  /**
+   * The names from the index `from` on that may be tried together. They end before a lock that this process holds or
+   * waits for, since a try would overtake its callers.
+   */
+  namesToTry(names: readonly string[], from: number): string[] {
+    // The first lock is taken alone: callers that want the same locks then wait for it, and leave the others alone.
+    if (this.#isSerial || from === 0) return [];
+    const last = Math.min(names.length, from + mostTogether(this.#store, this.#options));
+    let end = from;
+    while (end < last && !LocalLock.find(this.#store, names[end] as string)) end += 1;
+    return names.slice(from, end);
+  }
+
+  /**
+   * Passes the leases to `keep`, up to the first refusal. The others are released: a caller that kept them while it
+   * waits for an earlier lock could deadlock. After `wait` milliseconds, a stalled answer is no longer awaited.
+   */
+  async tryAll(
+    names: readonly string[],
+    wait: number,
+    keep: (lease: HeldLease) => void,
+  ): Promise<void> {
+    const { signal } = this.#options;
+    const start = now();
+    this.#grants = new Map(names.map((name) => [name, this.#try(name, start)]));
+    let kept = 0;
+    const take = (lease: HeldLease) => {
+      keep(lease);
+      kept += 1;
+      return true;
+    };
+    try {
+      const read = (end: Promise<void>) => takeInOrder([...this.#grants.values()], take, end);
+      this.#isSerial = (await this.#within(Math.max(wait, stalledAfter), read)) !== 'granted';
+    } catch (error) {
+      const name = (names[kept] ?? names.at(-1)) as string;
+      publishAbandoned(name, this.#options, start, signal?.aborted ? 'abort' : 'store-error');
+      throw error;
+    }
+  }
+
+  /**
+   * Asks for a lock on its own. A try that was given up may still hold the lock, so a refusal only counts once that try
+   * has ended.
+   */
+  async askAlone(
+    name: string,
+    ask: (name: string) => Promise<HeldLease | null>,
+  ): Promise<HeldLease | null> {
+    const releasing = this.#grants.get(name)?.releasing;
+    const lease = await ask(name);
+    if (lease || !releasing) return lease;
+    await this.#within(Infinity, (end) => Promise.race([releasing, end]));
+    return ask(name);
+  }
+
+  #try(name: string, start: Moment): PendingGrant {
+    const answer = attempt({ store: this.#store, name }, this.#options).catch((error) => {
+      if (wasPausedSince(start, this.#options)) return undefined;
+      throw error;
+    });
+    return new PendingGrant(this.#store, answer);
+  }
+
+  /** Gives `work` a promise that resolves after `ms` milliseconds or on an abort. After an abort, this rejects. */
+  async #within<T>(ms: number, work: (end: Promise<void>) => Promise<T>): Promise<T> {
+    const { signal } = this.#options;
+    const sleep = new Sleep(ms);
+    const stopListening = signal && onAbort(signal, () => sleep.end());
+    try {
+      const result = await work(sleep.over);
+      signal?.throwIfAborted();
+      return result;
+    } finally {
+      sleep.end();
+      stopListening?.();
+    }
+  }
+}
