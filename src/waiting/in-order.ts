@@ -14,8 +14,8 @@ import type { PendingGrant } from './pending-grant.js';
 export type Ending = 'granted' | 'refused' | 'late';
 
 /**
- * A store has one attempt in flight for this many milliseconds of the ttl or the timeout, whichever is shorter. Sending the attempts,
- * reading their answers and releasing the leases must take only a small part of that time.
+ * A store has one attempt in flight for this many milliseconds of the ttl or the timeout, whichever is shorter.
+ * Sending the attempts, reading their answers and releasing the leases must take only a small part of that time.
  */
 const timePerAttempt = 15;
 /** After this many milliseconds, the event loop gets a turn, so that the callers' work cannot hold up renewals. */

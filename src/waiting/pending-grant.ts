@@ -20,7 +20,7 @@ export class PendingGrant {
   /** Set from the call of `release` until the answer has come, and its lease has been released. Never rejects. */
   releasing: Promise<void> | undefined;
   readonly #store: LockStore;
-  /** Undefined if there is no lease to release. */
+  /** Undefined once the lease has been taken, or its release has begun. */
   #lease: Promise<HeldLease | undefined> | undefined;
   #timer: unknown;
 
@@ -29,7 +29,7 @@ export class PendingGrant {
     this.answer = answer;
     this.#lease = answer.then(
       (lease) => this.#arrived(lease),
-      () => this.#arrived(undefined),
+      () => undefined,
     );
   }
 
@@ -51,7 +51,7 @@ export class PendingGrant {
   }
 
   #arrived(lease: Answer): HeldLease | undefined {
-    if (!(lease instanceof HeldLease)) return void this.forget();
+    if (!(lease instanceof HeldLease)) return undefined;
     const ms = Math.min(stalledAfter, lease.remaining / 10);
     if (this.#lease) this.#timer = clock.setTimer(() => this.release(), ms, 'idle');
     return lease;
