@@ -86,7 +86,8 @@ export class LocalQueue implements Successors, WaiterEvents {
 
   /**
    * Resolves to the lease, or to null if the lock was held, and `wait` milliseconds have passed. Rejects with the
-   * reason of `signal`, with the error of an attempt, or with a StoreError if the store had not answered for this caller by then.
+   * reason of `signal`, with the error of an attempt, or with a StoreError if the store had not answered for this
+   * caller by then.
    */
   join(options: ResolvedOptions): Promise<HeldLease | null> {
     const waiter = new Waiter(this.#lock, options, this);
