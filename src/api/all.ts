@@ -126,14 +126,16 @@ async function acquireInOrder(
   const terms = { ...options, maxHold: Infinity, signal: over.signal };
   const take = (name: string, wait: number) => acquireOrWait({ store, name }, { ...terms, wait });
   const left = () => Math.max(0, Math.ceil(end - clock.monotonic()));
-  const waitFor = (name: string) =>
-    take(name, left()).catch((error) => {
+  const waitFor = (name: string) => {
+    const ms = left();
+    if (ms === 0 || taken.length === 0) return take(name, ms);
+    return take(name, ms).catch((error) => {
       // `wait` may have ended before the store could answer for this lock. Ask once, since only an answer can say
       // "held".
-      if (taken.length === 0 || clock.monotonic() < end || !(error instanceof StoreError))
-        throw error;
+      if (left() > 0 || !(error instanceof StoreError)) throw error;
       return take(name, 0);
     });
+  };
   const keep = (lease: HeldLease) => {
     taken.push(lease);
     lease.onLost(() => over.abort(lostMeanwhile(lease)));

@@ -70,16 +70,17 @@ export class JointTries {
 
   /**
    * Asks for a lock on its own. A try that was given up may still hold the lock, so a refusal only counts once that try
-   * has ended.
+   * has ended. If the try or its release fails meanwhile, this rejects with that error.
    */
   async askAlone(
     name: string,
     ask: (name: string) => Promise<HeldLease | null>,
   ): Promise<HeldLease | null> {
-    const releasing = this.#grants.get(name)?.releasing;
+    const grant = this.#grants.get(name);
+    const wasReleasing = grant?.releasing;
     const lease = await ask(name);
-    if (lease || !releasing) return lease;
-    await this.#within(Infinity, (end) => Promise.race([releasing, end]));
+    if (lease || !wasReleasing) return lease;
+    await this.#within(Infinity, (end) => Promise.race([grant.releasing, end]));
     return ask(name);
   }
 

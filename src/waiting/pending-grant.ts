@@ -17,43 +17,48 @@ export const stalledAfter = 250;
  */
 export class PendingGrant {
   readonly answer: Promise<Answer>;
-  /** Set from the call of `release` until the answer has come, and its lease has been released. Never rejects. */
+  /** Set from the call of `release` until the lease, if there is one, has been released. Rejects if a request fails. */
   releasing: Promise<void> | undefined;
   readonly #store: LockStore;
-  /** Undefined once the lease has been taken, or its release has begun. */
-  #lease: Promise<HeldLease | undefined> | undefined;
+  /** False once the lease has been taken, or its release has begun. */
+  #isPending = true;
   #timer: unknown;
 
   constructor(store: LockStore, answer: Promise<Answer>) {
     this.#store = store;
     this.answer = answer;
-    this.#lease = answer.then(
+    answer.then(
       (lease) => this.#arrived(lease),
-      () => undefined,
+      () => this.forget(),
     );
   }
 
   /** From now on, `release` does nothing. */
   forget(): void {
-    this.#lease = undefined;
+    this.#isPending = false;
     clock.clearTimer(this.#timer);
   }
 
   /** Unlike `discard`, this does not wait behind other background releases: the caller may soon ask for the lock again. */
   release(): void {
-    const released = this.#lease?.then(async (lease) => {
-      lease?.startMinHold(0);
-      await lease?.release().catch(() => {});
-      this.releasing = undefined;
-    });
+    if (!this.#isPending) return;
     this.forget();
-    if (released) this.releasing = inBackground(this.#store, released);
+    this.releasing = this.answer.then(async (lease) => {
+      if (!(lease instanceof HeldLease)) return;
+      lease.startMinHold(0);
+      await lease.release();
+    });
+    const ended = () => {
+      this.releasing = undefined;
+    };
+    void inBackground(this.#store, this.releasing.then(ended, ended));
   }
 
-  #arrived(lease: Answer): HeldLease | undefined {
-    if (!(lease instanceof HeldLease)) return undefined;
-    const ms = Math.min(stalledAfter, lease.remaining / 10);
-    if (this.#lease) this.#timer = clock.setTimer(() => this.release(), ms, 'idle');
-    return lease;
+  #arrived(lease: Answer): void {
+    if (!(lease instanceof HeldLease)) this.forget();
+    else if (this.#isPending) {
+      const ms = Math.min(stalledAfter, lease.remaining / 10);
+      this.#timer = clock.setTimer(() => this.release(), ms, 'idle');
+    }
   }
 }

@@ -119,7 +119,7 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst keeps the grants behind a refusal',
     file: 'waiting/pending-grant.ts',
-    text: 'await lease?.release().catch(() => {});',
+    text: 'await lease.release();',
     replacement: '',
   },
   {

@@ -164,7 +164,27 @@ describe('while the locks are tried together', () => {
     assert.deepEqual([leases.held, store.refusals], [true, 1]);
   });
 
-  test('an abort also ends the wait for such an answer', async () => {
+  test('a grant whose answer never comes is reported as an outage, within one timeout', async () => {
+    store.fates[1] = (send) => send().then(() => never);
+    const { error, after } = await failure(acquireAll(store, names, { wait: 500 }));
+    assert.ok(error instanceof StoreError);
+    assert.deepEqual([error.lock, after], ['b', roundTrip + store.timeout + 1]);
+  });
+
+  test('a late grant whose release fails is reported as an outage', async () => {
+    store.fates[1] = answeredAfter(800);
+    store.release = () => never;
+    const { error } = await failure(acquireAll(store, names, { wait: 500 }));
+    assert.ok(error instanceof StoreError);
+  });
+
+  test('a request that is sent after the end of the wait is not repeated if it hangs', async () => {
+    store.fates.b = () => never;
+    const { after } = await failure(acquireAll(store, names, { wait: 500 }));
+    assert.equal(after, 500 + store.timeout + 1);
+  });
+
+  test('an abort also ends the wait for a late answer', async () => {
     const controller = new AbortController();
     store.fates[2] = answeredAfter(4_000);
     void pause(600).then(() => controller.abort('enough'));
