@@ -63,8 +63,8 @@ describe('how many callers ask together', () => {
   });
 
   test('the bursts for a semaphore double', async () => {
-    await all(callers(40, { limit: 500 }));
-    assert.deepEqual(store.rounds, [1, 2, 4, 8, 16, 9]);
+    await all(callers(300, { limit: 500 }));
+    assert.deepEqual(store.rounds, [1, 2, 4, 8, 16, 32, 64, 128, 45]);
   });
 
   test('a burst takes only the room that the leases of its process leave', async () => {
@@ -113,6 +113,11 @@ describe('how many callers ask together', () => {
     const read = (index: number) =>
       locked(store, `page ${index % 100}`, () => {}, { ...reading, wait: Infinity });
     for (const { ran } of await all(upTo(1_000).map(read))) assert.ok(ran);
+  });
+
+  test('with the default ttl and timeout, a burst has at most 333 attempts', async () => {
+    await all(callers(400, reading));
+    assert.deepEqual(store.rounds, [1, 333, 66]);
   });
 
   test('a short ttl or timeout makes the bursts smaller', async () => {
