@@ -18,6 +18,7 @@ import {
 import type { Lock } from '../lease/request.js';
 import type { LockStore } from '../store.js';
 import { LocalQueue } from '../waiting/local-queue.js';
+import type { OnAttempt } from '../waiting/waiter.js';
 
 /**
  * Tries once to take the lock `name`.
@@ -75,10 +76,15 @@ export function timedOut(lock: Lock, { wait }: ResolvedOptions): AcquireTimeoutE
   return new AcquireTimeoutError(message, { lock: lock.name });
 }
 
-/** Tries once if `wait` is 0, and otherwise waits. Resolves to null if the lock is still held after `wait`. */
+/**
+ * Tries once if `wait` is 0, and otherwise waits. Resolves to null if the lock is still held after `wait`.
+ *
+ * @param onAttempt gets each attempt that the local queue makes for this caller.
+ */
 export async function acquireOrWait(
   lock: Lock,
   options: ResolvedOptions,
+  onAttempt?: OnAttempt,
 ): Promise<HeldLease | null> {
   const { wait, signal } = options;
   if (wait === 0) return tryNow(lock, options);
@@ -86,7 +92,7 @@ export async function acquireOrWait(
   const start = now();
   let lease: HeldLease | null;
   try {
-    lease = await LocalQueue.at(lock).join(options);
+    lease = await LocalQueue.at(lock).join(options, onAttempt);
   } catch (error) {
     publishAbandoned(lock.name, options, start, signal?.aborted ? 'abort' : 'store-error');
     throw error;

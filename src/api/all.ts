@@ -4,7 +4,7 @@ import { onAbort } from '../base/abort.js';
 import { requirements } from '../base/arguments.js';
 import { clock } from '../base/clock.js';
 import type { WithDurations } from '../base/duration.js';
-import { StoreError } from '../base/errors.js';
+import type { StoreError } from '../base/errors.js';
 import type { HeldLease } from '../lease/lease.js';
 import { HeldLeases, type Leases } from '../lease/leases.js';
 import {
@@ -19,6 +19,7 @@ import { storeError } from '../lease/store-errors.js';
 import type { LockStore } from '../store.js';
 import { JointTries } from '../waiting/joint-tries.js';
 import { acquireOrWait, timedOut } from './acquire.js';
+import { acquireLaterLock } from './later-lock.js';
 
 /**
  * Tries once to take all of the locks `names`. It takes either all of them or none.
@@ -124,18 +125,7 @@ async function acquireInOrder(
   const taken: HeldLease[] = [];
   const over = new AbortController();
   const terms = { ...options, maxHold: Infinity, signal: over.signal };
-  const take = (name: string, wait: number) => acquireOrWait({ store, name }, { ...terms, wait });
   const left = () => Math.max(0, Math.ceil(end - clock.monotonic()));
-  const waitFor = (name: string) => {
-    const ms = left();
-    if (ms === 0 || taken.length === 0) return take(name, ms);
-    return take(name, ms).catch((error) => {
-      // `wait` may have ended before the store could answer for this lock. Ask once, since only an answer can say
-      // "held".
-      if (left() > 0 || !(error instanceof StoreError)) throw error;
-      return take(name, 0);
-    });
-  };
   const keep = (lease: HeldLease) => {
     taken.push(lease);
     lease.onLost(() => over.abort(lostMeanwhile(lease)));
@@ -149,7 +139,11 @@ async function acquireInOrder(
         await tries.tryAll(next, left(), keep);
         continue;
       }
-      const lease = await tries.askAlone(name, waitFor);
+      const lock = { store, name };
+      const rest = { ...terms, wait: left() };
+      const lease = await (taken.length === 0
+        ? acquireOrWait(lock, rest)
+        : acquireLaterLock(lock, rest, tries.releaseOf(name)));
       if (!lease) return name;
       keep(lease);
     }

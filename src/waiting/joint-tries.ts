@@ -1,14 +1,15 @@
 /** Tries several locks together, for a caller of `acquireAll` that already has the locks before them. */
-import { onAbort } from '../base/abort.js';
 import { type Moment, now } from '../base/clock.js';
 import { attempt, publishAbandoned } from '../lease/attempt.js';
 import type { HeldLease } from '../lease/lease.js';
 import { LocalLock } from '../lease/local-locks.js';
 import type { ResolvedOptions } from '../lease/options.js';
+import type { LockRequest } from '../lease/request.js';
 import type { LockStore } from '../store.js';
 import { mostTogether, takeInOrder } from './in-order.js';
 import { PendingGrant, stalledAfter } from './pending-grant.js';
-import { Sleep } from './sleep.js';
+import { within } from './sleep.js';
+import type { ReleaseTry } from './strays.js';
 import { wasPausedSince } from './waiter.js';
 
 /** The tries of one call. */
@@ -17,6 +18,7 @@ export class JointTries {
   readonly #options: ResolvedOptions;
   /** The last group of tries, by name. */
   #grants = new Map<string, PendingGrant>();
+  readonly #requests = new Map<string, LockRequest>();
   /** Whether the caller takes its remaining locks one at a time. */
   #isSerial: boolean;
 
@@ -60,7 +62,7 @@ export class JointTries {
     };
     try {
       const read = (end: Promise<void>) => takeInOrder([...this.#grants.values()], take, end);
-      this.#isSerial = (await this.#within(Math.max(wait, stalledAfter), read)) !== 'granted';
+      this.#isSerial = (await within(Math.max(wait, stalledAfter), signal, read)) !== 'granted';
     } catch (error) {
       const name = (names[kept] ?? names.at(-1)) as string;
       publishAbandoned(name, this.#options, start, signal?.aborted ? 'abort' : 'store-error');
@@ -68,42 +70,23 @@ export class JointTries {
     }
   }
 
-  /**
-   * Asks for a lock on its own. A try that was given up may still hold the lock, so a refusal only counts once that try
-   * has ended. If the try or its release fails meanwhile, this rejects with that error.
-   */
-  async askAlone(
-    name: string,
-    ask: (name: string) => Promise<HeldLease | null>,
-  ): Promise<HeldLease | null> {
+  /** Returns undefined unless a try of that lock was given up, and may still hold it. */
+  releaseOf(name: string): ReleaseTry | undefined {
     const grant = this.#grants.get(name);
-    const wasReleasing = grant?.releasing;
-    const lease = await ask(name);
-    if (lease || !wasReleasing) return lease;
-    await this.#within(Infinity, (end) => Promise.race([grant.releasing, end]));
-    return ask(name);
+    if (!grant?.mayHold) return undefined;
+    return async () => {
+      await grant.releasing;
+      if (grant.mayHold) await this.#requests.get(name)?.release();
+    };
   }
 
   #try(name: string, start: Moment): PendingGrant {
-    const answer = attempt({ store: this.#store, name }, this.#options).catch((error) => {
+    const onRequest = (request: LockRequest) => this.#requests.set(name, request);
+    const lock = { store: this.#store, name };
+    const answer = attempt(lock, this.#options, { onRequest }).catch((error) => {
       if (wasPausedSince(start, this.#options)) return undefined;
       throw error;
     });
     return new PendingGrant(this.#store, answer);
-  }
-
-  /** Gives `work` a promise that resolves after `ms` milliseconds or on an abort. After an abort, this rejects. */
-  async #within<T>(ms: number, work: (end: Promise<void>) => Promise<T>): Promise<T> {
-    const { signal } = this.#options;
-    const sleep = new Sleep(ms);
-    const stopListening = signal && onAbort(signal, () => sleep.end());
-    try {
-      const result = await work(sleep.over);
-      signal?.throwIfAborted();
-      return result;
-    } finally {
-      sleep.end();
-      stopListening?.();
-    }
   }
 }

@@ -21,7 +21,7 @@ import { storeErrorOf } from '../lease/store-errors.js';
 import { newToken } from '../lease/token.js';
 import { Bursts } from './bursts.js';
 import { whyUnserved } from './unserved.js';
-import { Waiter, type WaiterEvents } from './waiter.js';
+import { type OnAttempt, Waiter, type WaiterEvents } from './waiter.js';
 import { WakeUps } from './wake-ups.js';
 
 /**
@@ -89,8 +89,8 @@ export class LocalQueue implements Successors, WaiterEvents {
    * reason of `signal`, with the error of an attempt, or with a StoreError if the store had not answered for this
    * caller by then.
    */
-  join(options: ResolvedOptions): Promise<HeldLease | null> {
-    const waiter = new Waiter(this.#lock, options, this);
+  join(options: ResolvedOptions, onAttempt?: OnAttempt): Promise<HeldLease | null> {
+    const waiter = new Waiter(this.#lock, options, this, onAttempt);
     this.#waiters.push(waiter);
     // Ask the store at least once before this wait ends. One answer counts for all callers.
     if (!this.#isFull(options.limit)) this.#wakeUps.askWithin(options.wait / 2);
@@ -289,6 +289,7 @@ export class LocalQueue implements Successors, WaiterEvents {
     const place = this.#place;
     this.#place = undefined;
     if (!place) return;
+    place.isPlaceLeft = true;
     // A release in flight may still reserve the lock for this place, so the request to leave must not overtake it.
     const { store } = this.#lock;
     const release = store.ordered ? undefined : this.#release;

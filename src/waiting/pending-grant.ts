@@ -17,8 +17,10 @@ export const stalledAfter = 250;
  */
 export class PendingGrant {
   readonly answer: Promise<Answer>;
-  /** Set from the call of `release` until the lease, if there is one, has been released. Rejects if a request fails. */
+  /** Set by `release`. Resolves when the attempt and its release have ended, even if they have failed. */
   releasing: Promise<void> | undefined;
+  /** False once the store has refused the attempt, or has confirmed its release. */
+  mayHold = true;
   readonly #store: LockStore;
   /** False once the lease has been taken, or its release has begun. */
   #isPending = true;
@@ -43,20 +45,22 @@ export class PendingGrant {
   release(): void {
     if (!this.#isPending) return;
     this.forget();
-    this.releasing = this.answer.then(async (lease) => {
+    const released = this.answer.then(async (lease) => {
       if (!(lease instanceof HeldLease)) return;
       lease.startMinHold(0);
-      await lease.release();
+      if (await lease.release()) this.mayHold = false;
     });
-    const ended = () => {
-      this.releasing = undefined;
-    };
-    void inBackground(this.#store, this.releasing.then(ended, ended));
+    this.releasing = inBackground(
+      this.#store,
+      released.catch(() => {}),
+    );
   }
 
   #arrived(lease: Answer): void {
-    if (!(lease instanceof HeldLease)) this.forget();
-    else if (this.#isPending) {
+    if (!(lease instanceof HeldLease)) {
+      this.mayHold = !lease;
+      this.forget();
+    } else if (this.#isPending) {
       const ms = Math.min(stalledAfter, lease.remaining / 10);
       this.#timer = clock.setTimer(() => this.release(), ms, 'idle');
     }

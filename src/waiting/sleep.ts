@@ -43,3 +43,21 @@ export async function sleepUnlessAborted(
   await sleep.over;
   for (const stopListening of listeners) stopListening?.();
 }
+
+/** Gives `work` a promise that resolves after `ms` milliseconds or on an abort. After an abort, this rejects. */
+export async function within<T>(
+  ms: number,
+  signal: AbortSignal | undefined,
+  work: (end: Promise<void>) => Promise<T>,
+): Promise<T> {
+  const sleep = new Sleep(ms);
+  const stopListening = signal && onAbort(signal, () => sleep.end());
+  try {
+    const result = await work(sleep.over);
+    signal?.throwIfAborted();
+    return result;
+  } finally {
+    sleep.end();
+    stopListening?.();
+  }
+}

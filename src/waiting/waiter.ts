@@ -8,7 +8,8 @@ import { withdrawn } from '../lease/admission.js';
 import { type AttemptOptions, attempt, type Refusal } from '../lease/attempt.js';
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
-import type { Lock } from '../lease/request.js';
+import type { Lock, LockRequest } from '../lease/request.js';
+import type { QueuedAttempt } from './strays.js';
 
 /**
  * How long before the end of a wait the store is asked for the last time, at most, in milliseconds. Other libraries
@@ -41,6 +42,8 @@ export interface WaiterEvents {
   ended(waiter: Waiter): void;
 }
 
+export type OnAttempt = (attempt: QueuedAttempt) => void;
+
 export class Waiter implements Linked<Waiter> {
   previous: Waiter | undefined;
   next: Waiter | undefined;
@@ -53,6 +56,7 @@ export class Waiter implements Linked<Waiter> {
   readonly outcome: Promise<HeldLease | null>;
   readonly #lock: Lock;
   readonly #events: WaiterEvents;
+  readonly #onAttempt: OnAttempt | undefined;
   readonly #waitEnd: Alarm;
   readonly #stopListening: (() => void) | undefined;
   /** Until when the wait may be prolonged for a login of the store, by the monotonic clock. */
@@ -64,11 +68,12 @@ export class Waiter implements Linked<Waiter> {
   /** Whether an attempt has failed because the process was paused, and the store has not answered promptly since. */
   #wasPaused = false;
 
-  constructor(lock: Lock, options: ResolvedOptions, events: WaiterEvents) {
+  constructor(lock: Lock, options: ResolvedOptions, events: WaiterEvents, onAttempt?: OnAttempt) {
     const { wait, signal } = options;
     this.#lock = lock;
     this.options = options;
     this.#events = events;
+    this.#onAttempt = onAttempt;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, finalAskMargin);
     const { store } = lock;
     if (hintsOf(store)?.isResting?.()) loginEnds.set(store, clock.monotonic() + loginTime);
@@ -91,10 +96,17 @@ export class Waiter implements Linked<Waiter> {
    */
   async attempt(how: AttemptOptions): Promise<HeldLease | Refusal | undefined> {
     const { options } = this;
-    const all = { ...how, wanted: this.since, isWanted: () => !this.#isOver };
+    let request: LockRequest | undefined;
+    const onRequest = (made: LockRequest) => {
+      request = made;
+      how.onRequest?.(made);
+    };
+    const all = { ...how, onRequest, wanted: this.since, isWanted: () => !this.#isOver };
     const start = now();
     try {
-      const outcome = await this.#waitEnd.runInAsyncScope(attempt, null, this.#lock, options, all);
+      const answer = this.#waitEnd.runInAsyncScope(attempt, null, this.#lock, options, all);
+      if (request) this.#onAttempt?.({ request, answer });
+      const outcome = await answer;
       if (now() - start < options.ttl / 2) this.#wasPaused = false;
       if (!(outcome instanceof HeldLease) || outcome.held || this.#wasPaused) return outcome;
       outcome.discard();

@@ -29,7 +29,7 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll keeps the locks behind a refusal',
     file: 'waiting/pending-grant.ts',
-    text: 'await lease.release();',
+    text: 'if (await lease.release()) this.mayHold = false;',
     replacement: '',
   },
   {

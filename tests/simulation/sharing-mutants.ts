@@ -119,7 +119,7 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst keeps the grants behind a refusal',
     file: 'waiting/pending-grant.ts',
-    text: 'await lease.release();',
+    text: 'if (await lease.release()) this.mayHold = false;',
     replacement: '',
   },
   {

@@ -158,38 +158,10 @@ describe('while the locks are tried together', () => {
     assert.equal(clock.monotonic() - start, 500 + 4 * roundTrip);
   });
 
-  test('a grant whose answer comes after the end of the wait is not taken for another holder', async () => {
-    store.fates[2] = answeredAfter(800);
-    const leases = await clock.passing(acquireAll(store, names, { wait: 500 }));
-    assert.deepEqual([leases.held, store.refusals], [true, 1]);
-  });
-
-  test('a grant whose answer never comes is reported as an outage, within one timeout', async () => {
-    store.fates[1] = (send) => send().then(() => never);
-    const { error, after } = await failure(acquireAll(store, names, { wait: 500 }));
-    assert.ok(error instanceof StoreError);
-    assert.deepEqual([error.lock, after], ['b', roundTrip + store.timeout + 1]);
-  });
-
-  test('a late grant whose release fails is reported as an outage', async () => {
-    store.fates[1] = answeredAfter(800);
-    store.release = () => never;
-    const { error } = await failure(acquireAll(store, names, { wait: 500 }));
-    assert.ok(error instanceof StoreError);
-  });
-
   test('a request that is sent after the end of the wait is not repeated if it hangs', async () => {
     store.fates.b = () => never;
     const { after } = await failure(acquireAll(store, names, { wait: 500 }));
     assert.equal(after, 500 + store.timeout + 1);
-  });
-
-  test('an abort also ends the wait for a late answer', async () => {
-    const controller = new AbortController();
-    store.fates[2] = answeredAfter(4_000);
-    void pause(600).then(() => controller.abort('enough'));
-    const ended = await failure(acquireAll(store, names, { wait: 500, signal: controller.signal }));
-    assert.deepEqual(ended, { error: 'enough', after: 600 });
   });
 
   test('prompt answers count, even if the wait ends before them', async () => {
@@ -240,5 +212,130 @@ describe('while the locks are tried together', () => {
         .then(() => never);
     const leases = await clock.passing(acquireAll(store, names));
     assert.ok(leases.held);
+  });
+});
+
+// The attempts 1 and 2 of three names are sent together. With two names, the local queue sends attempt 1.
+for (const [sender, wanted] of [
+  ['together with others', [...'abc']],
+  ['by the local queue', [...'ab']],
+] as const) {
+  describe(`if the wait ends during an attempt that was sent ${sender}`, () => {
+    const call = (options = {}) => acquireAll(store, wanted, { wait: 500, ...options });
+
+    test('its late grant is not taken for another holder', async (t) => {
+      t.after(subscribe('lost', ({ name }) => assert.fail(name)));
+      store.fates[1] = answeredAfter(800);
+      const leases = await clock.passing(call());
+      assert.deepEqual([leases.held, store.refusals], [true, 1]);
+      assert.equal(await heldAtRest(), wanted.join(''));
+    });
+
+    test('a grant whose answer never comes is released after its timeout', async () => {
+      store.fates[1] = (send) => send().then(() => never);
+      assert.ok((await clock.passing(call())).held);
+    });
+
+    test('another holder is reported once the attempt has ended', async () => {
+      await memory.acquire('b', thief, 60_000);
+      store.fates[1] = answeredAfter(800);
+      const { error, after } = await failure(call());
+      assert.ok(error instanceof AcquireTimeoutError);
+      assert.ok(after >= 800 && after <= 800 + 3 * roundTrip, `${after}`);
+    });
+
+    test('a release that fails is reported as an outage', async () => {
+      store.fates[1] = answeredAfter(800);
+      store.release = () => Promise.reject(cut);
+      const { error } = await failure(call());
+      assert.deepEqual([error.name, error.lock, error.cause], ['StoreError', 'b', cut]);
+    });
+
+    test('the attempt and a release that hangs get one timeout together', async () => {
+      store.fates[1] = answeredAfter(4_000);
+      store.release = () => never;
+      const { error, after } = await failure(call());
+      assert.ok(error instanceof StoreError);
+      assert.ok(after <= 501 + roundTrip + store.timeout, `${after}`);
+    });
+
+    test('an abort ends the wait for its answer', async () => {
+      const controller = new AbortController();
+      store.fates[1] = answeredAfter(4_000);
+      void pause(600).then(() => controller.abort('enough'));
+      const ended = await failure(call({ signal: controller.signal }));
+      assert.deepEqual(ended, { error: 'enough', after: 600 });
+    });
+  });
+}
+
+describe('before the call reports a lock as held', () => {
+  test('it releases both of its attempts if the second is slow, too', async () => {
+    store.fates[1] = store.fates[3] = answeredAfter(400);
+    assert.ok((await clock.passing(acquireAll(store, [...'abc'], { wait: 500 }))).held);
+  });
+
+  test('it repeats a release that has failed earlier', async () => {
+    await memory.acquire('b', thief, 100);
+    const { release } = store;
+    const end = clock.monotonic() + 999;
+    store.release = (...request) =>
+      clock.monotonic() < end ? Promise.reject(cut) : release.apply(store, request);
+    assert.ok((await clock.passing(acquireAll(store, [...'abc'], { wait: 1_000 }))).held);
+  });
+
+  test('it sends no further request if its own try was refused or released', async () => {
+    await memory.acquire('b', thief, 100);
+    void pause(50).then(() => memory.acquire('c', thief, 60_000));
+    const { error, after } = await failure(acquireAll(store, [...'abc'], { wait: 1_000 }));
+    assert.deepEqual([error.name, error.lock, after], ['AcquireTimeoutError', 'c', 1_000]);
+  });
+
+  test('it does not wait for a request that hangs if an earlier one has met another holder', async () => {
+    await memory.acquire('b', thief, 60_000);
+    store.fates[2] = () => never;
+    const { error, after } = await failure(acquireAll(store, [...'ab'], { wait: 500 }));
+    assert.deepEqual([error.name, after], ['AcquireTimeoutError', 500]);
+  });
+
+  test('it does not ask a third time if both of its attempts were refused', async () => {
+    await memory.acquire('b', thief, 60_000);
+    store.fates[1] = answeredAfter(800);
+    await failure(acquireAll(store, [...'ab'], { wait: 500 }));
+    assert.deepEqual(store.attempts, [...'abb']);
+  });
+
+  test('it does not release a token with which the next caller gets the lock', async () => {
+    await memory.acquire('b', thief, 60_000);
+    await memory.acquire('c', thief, 60_000);
+    // The try of c stalls behind the refusal of b. The local queue then takes a place for c, which the next caller keeps.
+    store.fates[2] = answeredAfter(2_000);
+    const { release } = store;
+    store.release = (...request) => pause(400).then(() => release.apply(store, request));
+    const ended = acquireAll(store, [...'abc'], { wait: 500 }).catch((error) => error);
+    await clock.advance(100);
+    await memory.release('b', thief);
+    await clock.advance(390);
+    const next = acquire(store, 'c', { wait: 10_000 });
+    await clock.advance(100);
+    await memory.release('c', thief);
+    await clock.passing(next);
+    assert.equal((await clock.passing(ended)).name, 'AcquireTimeoutError');
+    assert.equal(await heldAtRest(), 'c');
+  });
+
+  test('it releases the place to which the store has passed the lock', async () => {
+    // The try of c is granted, and the last request of the local queue is refused after the end of the wait.
+    await memory.acquire('b', thief, 100);
+    store.fates[2] = answeredAfter(600);
+    store.fates.c = (send) => (store.attempts.length > 8 ? answeredAfter(400)(send) : send());
+    const { release } = store;
+    const released = new Set<string>();
+    store.release = (name, token) => {
+      const isStalled = released.size === 1 && !released.has(token);
+      released.add(token);
+      return isStalled ? never : release.call(store, name, token);
+    };
+    assert.ok((await clock.passing(acquireAll(store, [...'abc'], { wait: 500 }))).held);
   });
 });

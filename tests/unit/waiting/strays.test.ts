@@ -1,0 +1,34 @@
+/** The release of attempts whose caller has left. `api/all-together.test.ts` has the cases of `acquireAll`. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { withdrawn } from '../../../src/lease/admission.js';
+import { attempt } from '../../../src/lease/attempt.js';
+import { HeldLease } from '../../../src/lease/lease.js';
+import { leaseOptions, resolveOptions } from '../../../src/lease/options.js';
+import { LockRequest } from '../../../src/lease/request.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { thief } from '../../../src/testing/fixture.js';
+import { releaseStrays } from '../../../src/waiting/strays.js';
+
+test('the token of an attempt that was never sent is not released', async () => {
+  const store = new MemoryStore();
+  await store.acquire('import', thief, 60_000);
+  const request = new LockRequest({ store, name: 'import' }, thief, { ttl: 1, timeout: 1_000 });
+  const answer = Promise.reject(withdrawn);
+  assert.equal(await releaseStrays({ request, answer }, undefined), false);
+  assert.equal(await store.release('import', thief), true);
+});
+
+test('a lease that nobody has taken yet ends together with its lock', async () => {
+  const store = new MemoryStore();
+  const options = resolveOptions(store, 'import', {}, leaseOptions);
+  const requests: LockRequest[] = [];
+  const onRequest = (request: LockRequest) => requests.push(request);
+  const answer = attempt({ store, name: 'import' }, options, { onRequest });
+  const [request] = requests;
+  const lease = await answer;
+  assert.ok(request && lease instanceof HeldLease);
+  assert.equal(await releaseStrays({ request, answer }, undefined), true);
+  assert.equal(lease.held, false);
+  assert.equal((await store.acquire('import', thief, 1_000)).granted, true);
+});
