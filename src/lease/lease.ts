@@ -123,6 +123,11 @@ export class HeldLease implements Lease {
     this.#state.kept = this;
   }
 
+  /** The outcome of `release`, if that has been called. */
+  get releasing(): Promise<boolean> | undefined {
+    return this.#release;
+  }
+
   /** Whether the caller has read `signal`. */
   get isWatched(): boolean {
     return this.#signal !== undefined;

@@ -19,7 +19,7 @@ export class PendingGrant {
   readonly answer: Promise<Answer>;
   /** Set by `release`. Resolves when the attempt and its release have ended, even if they have failed. */
   releasing: Promise<void> | undefined;
-  /** False once the store has refused the attempt, or has confirmed its release. */
+  /** False once the store has refused the attempt, or has answered its release with true. */
   mayHold = true;
   readonly #store: LockStore;
   /** False once the lease has been taken, or its release has begun. */

@@ -18,8 +18,8 @@ export interface QueuedAttempt {
 }
 
 /**
- * Makes sure that a caller's strays no longer hold the lock. Resolves to false if they never did, and rejects if a
- * release fails.
+ * Makes sure that a caller's strays no longer hold the lock. Resolves to false if it is certain that they never did,
+ * and rejects if a release fails.
  *
  * @param queued the last attempt for the caller, which must have left the local queue.
  */
@@ -41,11 +41,14 @@ export async function releaseStrays(
 
 async function releaseQueued({ request, answer }: QueuedAttempt): Promise<boolean> {
   const outcome = await answer.catch(() => undefined);
-  const isLease = outcome instanceof HeldLease;
-  // The token of a refused or unsent request may be the place of this process, with which the next caller asks.
-  if (!isLease && (outcome || !request.isSent)) return false;
-  // A lease that still waits for its turn in a burst would otherwise be reported as lost.
-  if (isLease && outcome.held) outcome.discard();
+  if (outcome instanceof HeldLease) {
+    // A burst may still keep the lease, or be releasing it. If its lock vanished meanwhile, it would count as lost.
+    if (outcome.held) outcome.discard();
+    await outcome.releasing?.catch(() => {});
+  } else if (outcome || !request.isSent) {
+    // The token of a refused or unsent request may be the place of this process, with which the next caller asks.
+    return false;
+  }
   await request.release();
   return true;
 }

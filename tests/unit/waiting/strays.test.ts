@@ -1,6 +1,7 @@
 /** The release of attempts whose caller has left. `api/all-together.test.ts` has the cases of `acquireAll`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { pause } from '../../../src/base/clock.js';
 import { withdrawn } from '../../../src/lease/admission.js';
 import { attempt } from '../../../src/lease/attempt.js';
 import { HeldLease } from '../../../src/lease/lease.js';
@@ -9,6 +10,9 @@ import { LockRequest } from '../../../src/lease/request.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { thief } from '../../../src/testing/fixture.js';
 import { releaseStrays } from '../../../src/waiting/strays.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+
+const clock = useFakeClock();
 
 test('the token of an attempt that was never sent is not released', async () => {
   const store = new MemoryStore();
@@ -19,16 +23,31 @@ test('the token of an attempt that was never sent is not released', async () => 
   assert.equal(await store.release('import', thief), true);
 });
 
-test('a lease that nobody has taken yet ends together with its lock', async () => {
-  const store = new MemoryStore();
+async function grantedStray(store: MemoryStore) {
   const options = resolveOptions(store, 'import', {}, leaseOptions);
   const requests: LockRequest[] = [];
   const onRequest = (request: LockRequest) => requests.push(request);
   const answer = attempt({ store, name: 'import' }, options, { onRequest });
   const [request] = requests;
   const lease = await answer;
-  assert.ok(request && lease instanceof HeldLease);
-  assert.equal(await releaseStrays({ request, answer }, undefined), true);
-  assert.equal(lease.held, false);
+  assert.ok(request && lease instanceof HeldLease, 'the lock should have been free');
+  return { request, answer, lease };
+}
+
+test('a lease that nobody has taken yet ends together with its lock', async () => {
+  const store = new MemoryStore();
+  const stray = await grantedStray(store);
+  assert.equal(await releaseStrays(stray, undefined), true);
+  assert.equal(stray.lease.held, false);
   assert.equal((await store.acquire('import', thief, 1_000)).granted, true);
+});
+
+test('a release in flight is not overtaken, so its lease does not count as lost', async (t) => {
+  const store = new MemoryStore();
+  const stray = await grantedStray(store);
+  const release = store.release.bind(store);
+  const slowly: typeof release = (...request) => pause(100).then(() => release(...request));
+  t.mock.method(store, 'release', slowly, { times: 1 });
+  const both = Promise.all([stray.lease.release(), releaseStrays(stray, undefined)]);
+  assert.deepEqual(await clock.passing(both), [true, true]);
 });
