@@ -44,7 +44,7 @@ async function releaseQueued({ request, answer }: QueuedAttempt): Promise<boolea
   if (outcome instanceof HeldLease) {
     // A burst may still keep the lease, or be releasing it. If its lock vanished meanwhile, it would count as lost.
     if (outcome.held) outcome.discard();
-    await outcome.releasing?.catch(() => {});
+    if (await outcome.releasing?.catch(() => false)) return true;
   } else if (outcome || !request.isSent) {
     // The token of a refused or unsent request may be the place of this process, with which the next caller asks.
     return false;

@@ -42,12 +42,14 @@ test('a lease that nobody has taken yet ends together with its lock', async () =
   assert.equal((await store.acquire('import', thief, 1_000)).granted, true);
 });
 
-test('a release in flight is not overtaken, so its lease does not count as lost', async (t) => {
+test('a release in flight is neither overtaken nor repeated', async (t) => {
   const store = new MemoryStore();
   const stray = await grantedStray(store);
   const release = store.release.bind(store);
   const slowly: typeof release = (...request) => pause(100).then(() => release(...request));
-  t.mock.method(store, 'release', slowly, { times: 1 });
+  const { mock } = t.mock.method(store, 'release');
+  mock.mockImplementationOnce(slowly);
   const both = Promise.all([stray.lease.release(), releaseStrays(stray, undefined)]);
   assert.deepEqual(await clock.passing(both), [true, true]);
+  assert.equal(mock.callCount(), 1);
 });
