@@ -129,8 +129,8 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'a leader that sleeps between two attempts ignores an abort',
     file: 'waiting/sleep.ts',
-    text: 'signal && onAbort(signal, () => sleep.end())',
-    replacement: 'signal && (() => {})',
+    text: '(signal) => signal && onAbort(signal, () => sleep.end())',
+    replacement: '(signal) => signal && (() => {})',
   },
   {
     name: 'a leader that sleeps between two attempts leaves its abort listener',
