@@ -21,6 +21,23 @@ function mostAtOnce(t: TestContext, store: LockStore, method: 'acquire' | 'acqui
   return () => most;
 }
 
+/** Holds back the first grant of a lock until the store has refused a later attempt on it. */
+function stallFirstGrant(t: TestContext, store: LockStore, name: string) {
+  const original = store.acquire.bind(store);
+  let passOn: (() => void) | undefined;
+  t.mock.method(store, 'acquire', async (...request: Parameters<typeof original>) => {
+    const answer = await original(...request);
+    if (request[0] !== name) return answer;
+    if (!answer.granted) passOn?.();
+    else if (!passOn) {
+      await new Promise<void>((resolve) => {
+        passOn = resolve;
+      });
+    }
+    return answer;
+  });
+}
+
 for (const entry of everyStore) {
   describe(entry.kind, { skip: entry.skip ?? false }, () => {
     test('one process gets many grants', async (t) => {
@@ -48,6 +65,19 @@ for (const entry of everyStore) {
         await holder.release();
         assert.equal(await (await waiting).release(), true);
       });
+
+      // The local queue asks for the second of two names. Of three names, the last two are tried together.
+      for (const length of [2, 3]) {
+        await t.test(
+          `acquireAll of ${length} names is not kept out by its own late grant`,
+          async (t) => {
+            const wanted = upTo(length).map((index) => `late ${index} of ${length}`);
+            stallFirstGrant(t, store, `late 1 of ${length}`);
+            const leases = await acquireAll(store, wanted, { wait: 2_000 });
+            assert.equal(await leases.release(), true);
+          },
+        );
+      }
 
       if (!entry.canShare) return;
       // The quorum has a member on PostgreSQL.

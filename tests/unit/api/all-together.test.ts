@@ -224,11 +224,13 @@ for (const [sender, wanted] of [
     const call = (options = {}) => acquireAll(store, wanted, { wait: 500, ...options });
 
     test('its late grant is not taken for another holder', async (t) => {
-      t.after(subscribe('lost', ({ name }) => assert.fail(name)));
+      const lost: string[] = [];
+      t.after(subscribe('lost', ({ name }) => lost.push(name)));
       store.fates[1] = answeredAfter(800);
       const leases = await clock.passing(call());
       assert.deepEqual([leases.held, store.refusals], [true, 1]);
       assert.equal(await heldAtRest(), wanted.join(''));
+      assert.deepEqual(lost, []);
     });
 
     test('a grant whose answer never comes is released after its timeout', async () => {
@@ -278,7 +280,7 @@ describe('before the call reports a lock as held', () => {
   test('it repeats a release that has failed earlier', async () => {
     await memory.acquire('b', thief, 100);
     const { release } = store;
-    const end = clock.monotonic() + 999;
+    const end = clock.monotonic() + 1_000;
     store.release = (...request) =>
       clock.monotonic() < end ? Promise.reject(cut) : release.apply(store, request);
     assert.ok((await clock.passing(acquireAll(store, [...'abc'], { wait: 1_000 }))).held);
