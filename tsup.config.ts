@@ -42,14 +42,20 @@ const withShared: Plugin = {
   },
 };
 
-/** Drops doc comments, which the declarations have. The bundler would keep those inside of classes. */
-const withoutDocs: Plugin = {
-  name: 'without-docs',
+/** The files with Lua scripts. A user's minifier leaves the text of a script as it is. */
+const withLua = /\/redis\/(scripts|lua-fragments)\.ts$/;
+
+/**
+ * Drops doc comments, which the declarations have, and the indentation of Lua scripts. The bundler would keep the
+ * comments inside of classes.
+ */
+const compacted: Plugin = {
+  name: 'compacted',
   setup({ onLoad }) {
-    onLoad({ filter: /\/src\/.*\.ts$/, namespace: 'file' }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8').replace(/^ *\/\*\*.*?\*\/\n/gms, ''),
-      loader: 'ts',
-    }));
+    onLoad({ filter: /\/src\/.*\.ts$/, namespace: 'file' }, ({ path }) => {
+      const code = readFileSync(path, 'utf8').replace(/^ *\/\*\*.*?\*\/\n/gms, '');
+      return { contents: withLua.test(path) ? code.replace(/^ +/gm, '') : code, loader: 'ts' };
+    });
   },
 };
 
@@ -111,19 +117,19 @@ export default defineConfig([
   {
     ...common,
     entry: library,
-    esbuildPlugins: [withoutDocs, withShared, publicNames],
+    esbuildPlugins: [compacted, withShared, publicNames],
     onSuccess: () => writeCommonJs([...Object.keys(library), 'chunk-*']),
   },
   {
     ...common,
     entry: layers,
-    esbuildPlugins: [withoutDocs],
+    esbuildPlugins: [compacted],
     onSuccess: () => writeCommonJs(Object.keys(layers)),
   },
   {
     ...common,
     entry: { 'cli/main': 'src/cli/main.ts' },
-    esbuildPlugins: [withoutDocs, publicNames],
+    esbuildPlugins: [compacted, publicNames],
     esbuildOptions(options) {
       options.chunkNames = 'cli/[name]-[hash]';
     },
