@@ -1,4 +1,5 @@
 /** What the locks need from a Redis client, the same for every library. */
+import type { Script } from './scripts.js';
 import type { OpenSubscriber } from './subscriber.js';
 
 /** Runs a script by `EVAL`, or by `EVALSHA` if `script` is its SHA-1. */
@@ -15,8 +16,8 @@ export interface RedisAccess {
   readonly mayBeCluster?: boolean;
   /** True for a command function, which may choose the database by the async context of its caller. */
   readonly dependsOnCaller?: boolean;
-  /** The database that each script must select, because the client may be in another one without knowing it. */
-  databaseToSelect?(): number | undefined;
+  /** Makes a script select its database, because the client may be in another one without knowing it. */
+  inOwnDatabase?(script: Script): Script;
   /**
    * Gets the store a new connection, because the server of the present one has become a replica. Clusters and
    * Sentinel do not need this, since they tell their clients about the new master.

@@ -19,7 +19,9 @@ end
 /** The variants of each script that begin with a SELECT, by the number of the database. */
 const variants = new Map<Script, Script[]>();
 
-export function inDatabase(script: Script, database: number): Script {
+/** Returns the script itself if there is no database to select. */
+export function inDatabase(script: Script, database: number | undefined): Script {
+  if (database === undefined) return script;
   const known = variants.get(script) ?? [];
   if (known[database]) return known[database];
   const text = select(database) + script.text;

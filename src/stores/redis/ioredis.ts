@@ -8,8 +8,10 @@ import { checkClient } from '../shared/clients.js';
 import { type Corkable, corkForNow } from '../shared/cork.js';
 import type { KeyedStoreOptions } from '../shared/options.js';
 import type { Evaluate } from './access.js';
+import { inDatabase } from './database.js';
 import { RedisLocks } from './locks.js';
 import { onReady } from './reconnections.js';
+import type { Script } from './scripts.js';
 import type { SubscriberConnection, SubscriberEvents } from './subscriber.js';
 
 /** The part of an ioredis client (5 or 6), a `Redis` or a `Cluster`, that the store needs. */
@@ -77,7 +79,7 @@ export class IoredisStore extends RedisLocks {
       connections: () =>
         (client.isCluster ? cluster.nodes() : [client]).map(({ stream }) => stream),
       isConnected: () => client.status === 'ready',
-      databaseToSelect: () => databaseToSelect(client as Selecting),
+      inOwnDatabase: (script: Script) => inDatabase(script, databaseToSelect(client as Selecting)),
       hasOneServer: !client.isCluster && !client.options.sentinels,
       mayBeCluster: Boolean(client.isCluster),
     };

@@ -2,7 +2,6 @@
 import { clock, pause } from '../../base/clock.js';
 import { growingPauses } from '../../base/pauses.js';
 import type { RedisAccess } from './access.js';
-import { inDatabase } from './database.js';
 import type { Script } from './scripts.js';
 
 /** The minimum time between two forced reconnections, in milliseconds. */
@@ -28,9 +27,8 @@ export class ScriptSender {
    * @param retryFor how long to retry, in milliseconds.
    */
   send(given: Script, keys: string[], args: string[], retryFor = this.#timeout): Promise<unknown> {
-    const { evaluate, evaluateDigest, databaseToSelect } = this.#access;
-    const database = databaseToSelect?.();
-    const script = database === undefined ? given : inDatabase(given, database);
+    const { evaluate, evaluateDigest, inOwnDatabase } = this.#access;
+    const script = inOwnDatabase?.(given) ?? given;
     const retry = (error: unknown) => this.#retry(error, script, keys, args, retryFor);
     if (evaluateDigest && this.#cached.has(script)) {
       return evaluateDigest(script.digest, keys, args).catch(retry);
