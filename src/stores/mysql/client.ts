@@ -5,6 +5,7 @@ import type { Query } from '../../store.js';
 import { checkClient } from '../shared/clients.js';
 import { deadAfter } from '../shared/pool/connection.js';
 import { unexpected } from '../shared/replies.js';
+import { sqlLibraryOf } from '../shared/sql/clients.js';
 import {
   type Access,
   accessToOwnPool,
@@ -111,7 +112,8 @@ export function accessTo(
     return accessToOwnPool(client, (sql, values) => client.use((each) => send(each, sql, values)));
   }
   const limit = deadAfter(timeout);
-  if (typeof client !== 'function') checkClient('mysql2/promise or mariadb', client);
+  if (typeof client !== 'function')
+    checkClient('mysql2/promise or mariadb', client, sqlLibraryOf(client));
   if (Object(client).getConnection) return accessToPool(client as never, timeout, send);
   const unpooled = (ask: Query) =>
     unpooledExecutor(ask, isReadOnly, 'a pool of mysql2/promise or mariadb');

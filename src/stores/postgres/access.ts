@@ -1,7 +1,8 @@
 /** How the store sends statements and receives notifications over each supported client. */
-import { clientShown, type Library, libraryOf } from '../shared/clients.js';
+import { clientShown, type Library } from '../shared/clients.js';
 import { runExclusive } from '../shared/keyed-mutex.js';
 import { deadAfter } from '../shared/pool/connection.js';
+import { sqlLibraryOf } from '../shared/sql/clients.js';
 import {
   type Access,
   accessToOwnPool,
@@ -58,7 +59,7 @@ function accessOf(client: PostgresClient | OwnPool<PgSender>, timeout: number): 
       usesOneDatabase: true,
     });
   }
-  const library = libraryOf(client);
+  const library = sqlLibraryOf(client);
   const accessFor = accesses[library as keyof typeof accesses];
   if (accessFor) return accessFor(client as never, timeout);
   if (!library && typeof client === 'function') {
@@ -67,7 +68,7 @@ function accessOf(client: PostgresClient | OwnPool<PgSender>, timeout: number): 
     return { ...access, openListener: undefined, usesOneDatabase: false };
   }
   throw new TypeError(
-    `PostgresStore needs a client of pg, postgres or PGlite, or a function (text, values) that queries, not ${clientShown(client)}`,
+    `PostgresStore needs a client of pg, postgres or PGlite, or a function (text, values) that queries, not ${clientShown(client, library)}`,
   );
 }
 

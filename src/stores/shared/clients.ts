@@ -23,19 +23,17 @@ const withoutPromises = 'redis in legacy mode, or a transaction';
  *
  * @throws TypeError unless `client` is from `library`. The message names the store that fits the client.
  */
-export function checkClient(library: Library, client: unknown): void {
-  const found = libraryOf(client);
+export function checkClient(library: Library, client: unknown, found = libraryOf(client)): void {
   if (found === library) return;
-  const given = clientShown(client);
+  const given = clientShown(client, found);
   const fitting = stores[found as Library];
   const hint = fitting ? `, which ${fitting} takes` : '';
   throw new TypeError(`${stores[library]} needs a client of ${library}, not ${given}${hint}`);
 }
 
 /** Describes in a message what was passed as a client. */
-export function clientShown(client: unknown): string {
+export function clientShown(client: unknown, library = libraryOf(client)): string {
   if (client instanceof Promise) return 'a promise of one: await it first';
-  const library = libraryOf(client);
   return library ? `a client of ${library}` : shown(client);
 }
 
@@ -43,28 +41,23 @@ export function clientShown(client: unknown): string {
  * The properties by which a client is recognized. The first row whose properties all exist wins. It names the library,
  * or describes a client that no store accepts.
  */
-const marks: readonly (readonly [library: string, ...properties: string[]])[] = [
+export type Marks = readonly (readonly [library: string, ...properties: string[]])[];
+
+const marks: Marks = [
   // node-redis has each command in capitals, too.
   ['redis', 'EVAL', 'connect'],
   ['redis 3 or older; RedisStore needs version 4 or later', 'EVAL', 'send_command'],
   [withoutPromises, 'EVAL'],
   ['@valkey/valkey-glide', 'customCommand', 'invokeScript'],
   ['ioredis', 'eval', 'status'],
+  ['ioredis-mock; see docs/testing.md in dlock-js', 'eval', 'keyData'],
   [
     '@upstash/redis; pass (command, args) => redis.exec([command, ...args]) to RedisStore',
     'evalRo',
     'createScript',
   ],
   ['Bun; pass (command, args) => redis.send(command, args) to RedisStore', 'send', 'hmget'],
-  ['Drizzle; pass its $client', 'select', '$with'],
-  ['Kysely; pass a function that calls its executeQuery()', 'selectFrom', 'executeQuery'],
-  ['TypeORM; pass a function that calls its query()', 'query', 'getRepository'],
-  ['Prisma; pass a function that calls its $queryRawUnsafe()', '$queryRawUnsafe'],
-  ['mysql2 that calls back; pass what its .promise() gives', 'query', 'execute', 'promise'],
-  ['a cluster of servers', 'query', 'execute', 'of'],
   ['mysql2/promise or mariadb', 'query', 'execute', 'end'],
-  ['a cluster of servers', 'query', 'execute'],
-  ['mariadb 2 or older; MysqlStore needs version 3 or later', 'query', 'batch', 'escapeId'],
   ['memcache-client', 'xsend', 'gets'],
   ['postgres', 'unsafe', 'notify'],
   ['Knex; pass a function that calls its raw()', 'raw', 'queryBuilder'],
@@ -76,11 +69,10 @@ const marks: readonly (readonly [library: string, ...properties: string[]])[] = 
 
 /** Returns the library of a client, or a description of a client that no store accepts; undefined if unknown. */
 export function libraryOf(client: unknown): string | undefined {
-  const given = Object(client);
-  const [library] =
-    marks.find(([, ...properties]) => properties.every((each) => given[each])) ?? [];
-  if (library === 'redis' && given.options?.legacyMode) return withoutPromises;
-  // Only the name of the class distinguishes a client with callbacks from one with promises.
-  const isCallback = library?.endsWith('mariadb') && /Callback$/.test(given.constructor.name);
-  return isCallback ? 'mariadb/callback; import mariadb itself' : library;
+  const library = libraryByMarks(marks, client);
+  return library === 'redis' && Object(client).options?.legacyMode ? withoutPromises : library;
+}
+
+export function libraryByMarks(rows: Marks, client: unknown): string | undefined {
+  return rows.find(([, ...properties]) => properties.every((each) => Object(client)[each]))?.[0];
 }

@@ -4,6 +4,7 @@ import { after, test } from 'node:test';
 import { Batch, GlideClient, GlideClusterClient } from '@valkey/valkey-glide';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { Cluster, Redis } from 'ioredis';
+import RedisMock from 'ioredis-mock';
 import { Redis as Redis5 } from 'ioredis5';
 import { Redis as Valkey, Cluster as ValkeyCluster } from 'iovalkey';
 import knex from 'knex';
@@ -194,6 +195,7 @@ test('the error says what to pass instead, or which version is needed', () => {
     [PostgresStore, orm, /Drizzle; pass its \$client/],
     [MysqlStore, kysely, /Kysely; pass a function/],
     [RedisStore, knex({ client: 'pg' }), /not a client of Knex/],
+    [IoredisStore, new RedisMock(), /a client of ioredis-mock; see docs\/testing\.md/],
     [RedisStore, { EVAL() {}, send_command() {} }, /needs version 4 or later/],
     [RedisStore, { evalRo() {}, createScript() {} }, /@upstash\/redis; pass/],
   ] as const) {
