@@ -5,7 +5,7 @@ import type { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
 import type { Lock } from '../lease/request.js';
 import { noAnswer, storeError } from '../lease/store-errors.js';
-import { within } from '../waiting/sleep.js';
+import { withDeadline } from '../waiting/sleep.js';
 import { type QueuedAttempt, type ReleaseTry, releaseStrays } from '../waiting/strays.js';
 import { acquireOrWait } from './acquire.js';
 
@@ -35,7 +35,7 @@ export async function acquireLaterLock(
   });
   if (lease || !isInDoubt) return lease;
   const releases = releaseStrays(queued, releaseTry);
-  const mayHaveHeld = await within(timeout, signal, (over) => Promise.race([releases, over]));
+  const mayHaveHeld = await withDeadline(timeout, signal, (over) => Promise.race([releases, over]));
   if (mayHaveHeld === undefined) throw storeError(lock, 'acquire', noAnswer(lock.store, timeout));
   return mayHaveHeld ? tryOnce() : null;
 }

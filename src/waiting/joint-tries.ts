@@ -8,7 +8,7 @@ import type { LockRequest } from '../lease/request.js';
 import type { LockStore } from '../store.js';
 import { mostTogether, takeInOrder } from './in-order.js';
 import { PendingGrant, stalledAfter } from './pending-grant.js';
-import { within } from './sleep.js';
+import { withDeadline } from './sleep.js';
 import type { ReleaseTry } from './strays.js';
 import { wasPausedSince } from './waiter.js';
 
@@ -62,7 +62,8 @@ export class JointTries {
     };
     try {
       const read = (end: Promise<void>) => takeInOrder([...this.#grants.values()], take, end);
-      this.#isSerial = (await within(Math.max(wait, stalledAfter), signal, read)) !== 'granted';
+      this.#isSerial =
+        (await withDeadline(Math.max(wait, stalledAfter), signal, read)) !== 'granted';
     } catch (error) {
       const name = (names[kept] ?? names.at(-1)) as string;
       publishAbandoned(name, this.#options, start, signal?.aborted ? 'abort' : 'store-error');

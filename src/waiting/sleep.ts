@@ -45,7 +45,7 @@ export async function sleepUnlessAborted(
 }
 
 /** Gives `work` a promise that resolves after `ms` milliseconds or on an abort. After an abort, this rejects. */
-export async function within<T>(
+export async function withDeadline<T>(
   ms: number,
   signal: AbortSignal | undefined,
   work: (end: Promise<void>) => Promise<T>,
