@@ -182,6 +182,13 @@ export interface LockStore {
    * @internal
    */
   readonly dlockSerialGrants?: boolean | undefined;
+
+  /**
+   * True if other libraries may lock the same keys. `watch` does not report their releases.
+   *
+   * @internal
+   */
+  readonly dlockSharesKeys?: boolean | undefined;
 }
 
 /** Describes the process that holds a lease, for an operator who inspects the store. */

@@ -76,6 +76,10 @@ export class ManagedStore implements Required<LockStore>, LoadedStore {
     return this.#driver.template.dlockSerialGrants;
   }
 
+  get dlockSharesKeys(): boolean | undefined {
+    return this.#driver.template.dlockSharesKeys;
+  }
+
   get connected(): boolean | undefined {
     const { connection } = this.#connector;
     const isOpen = connection && !this.#isClosed && !connection.pool?.isOffline;

@@ -1,7 +1,8 @@
 /**
  * Decides when a local queue asks the store again after a refusal: when the store notifies this process, or after a
  * sleep. If the store cannot notify it, the sleep is as long as `approach.ts` says for a process with a place in the
- * store's queue, and otherwise as `polling-backoff.ts` says.
+ * store's queue, and otherwise as `polling-backoff.ts` says. Beside a library whose releases notify nobody, the sleep is
+ * short, too (`silent-releases.ts`).
  */
 
 import { clock } from '../base/clock.js';
@@ -12,10 +13,13 @@ import type { Lock } from '../lease/request.js';
 import type { News } from '../store.js';
 import { Approach } from './approach.js';
 import { PollingBackoff } from './polling-backoff.js';
+import { SilentReleases } from './silent-releases.js';
 import { Sleep } from './sleep.js';
 
 /** The longest sleep, in milliseconds, if the store notifies this process: a notification may get lost. */
 const longestSleep = 3_000;
+/** The longest sleep while releases may be silent. By default, redlock asks every 200 milliseconds. */
+const longestSilentSleep = 250;
 /** After this share of the time for which the store keeps a place, this process asks again. */
 const shareOfPlace = 0.6;
 /** Within how many milliseconds a process asks again if the store notifies it. */
@@ -31,6 +35,7 @@ export class WakeUps {
   readonly #onNews: (news?: News) => void;
   readonly #backoff = new PollingBackoff();
   readonly #approach = new Approach();
+  readonly #silentReleases: SilentReleases;
   /** The present sleep. Undefined during an attempt. */
   #sleep: Sleep | undefined;
   /**
@@ -58,6 +63,7 @@ export class WakeUps {
   /** @param isOurs tells whether the token in a notification may be that of this process. */
   constructor(lock: Lock, isOurs: (token: string) => boolean) {
     this.#lock = lock;
+    this.#silentReleases = new SilentReleases(lock.store);
     this.patience = lock.store.watch ? undefined : pollingPatience;
     this.#onNews = ({ token, after } = {}) => {
       if (token !== undefined && !isOurs(token)) return;
@@ -104,6 +110,7 @@ export class WakeUps {
     this.#alarmAt = Infinity;
     this.#backoff.granted();
     this.#approach.granted();
+    this.#silentReleases.granted();
   }
 
   /**
@@ -111,7 +118,9 @@ export class WakeUps {
    * lost.
    */
   async sleepRefused(refusal: Refusal, askBy: number): Promise<void> {
-    const { retryAfter = Infinity, place } = refusal;
+    const { retryAfter = Infinity, place, ahead } = refusal;
+    const awaitsNews = this.#isWatching && ahead === undefined && this.#wakeAt === Infinity;
+    this.#silentReleases.expectHeldFor(awaitsNews ? retryAfter : 0);
     this.#backoff.refused(refusal);
     this.#isQueued = place !== undefined;
     this.#openWatch();
@@ -152,6 +161,7 @@ export class WakeUps {
   }
 
   #wakeWithin(ms: number): void {
+    this.#silentReleases.expectHeldFor(0);
     this.#wakeAt = Math.min(this.#wakeAt, clock.monotonic() + ms);
     if (ms <= 0) this.#sleep?.end();
     else this.#sleep?.endWithin(ms);
@@ -162,6 +172,10 @@ export class WakeUps {
       return Math.min(placeFor * shareOfPlace, this.#approach.pause(ahead));
     }
     if (!this.#isWatching) return this.#backoff.pollPause();
+    // The store keeps a place for longer if it is far from the front. From there, polls would jump the queue.
+    if (placeFor <= watchingPatience && this.#silentReleases.takePoll()) {
+      return Math.min(this.#backoff.pollPause(), spread(longestSilentSleep));
+    }
     return spread(place ? placeFor * shareOfPlace : longestSleep);
   }
 

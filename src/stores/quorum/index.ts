@@ -69,6 +69,8 @@ export class QuorumStore implements LockStore {
   readonly dlockCounter: ConnectionHints;
   /** @internal */
   readonly dlockSerialGrants: boolean;
+  /** @internal */
+  readonly dlockSharesKeys: boolean;
   readonly #stores: readonly LockStore[];
   readonly #members: Member[];
   readonly #majority: number;
@@ -92,6 +94,7 @@ export class QuorumStore implements LockStore {
     }
     this.dlockCounter = combined(stores.map(hintsOf));
     this.dlockSerialGrants = stores.some(({ dlockSerialGrants }) => dlockSerialGrants);
+    this.dlockSharesKeys = stores.every(({ dlockSharesKeys }) => dlockSharesKeys);
     this.#stores = [...stores];
     this.#members = stores.map((store) => new Member(store));
     this.#majority = Math.floor(stores.length / 2) + 1;
