@@ -15,9 +15,10 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../lease/options.js';
-import type { Lock } from '../lease/request.js';
+import { isUnreleased, type Lock } from '../lease/request.js';
 import type { LockStore } from '../store.js';
 import { LocalQueue } from '../waiting/local-queue.js';
+import { throughOutages } from '../waiting/outages.js';
 import type { OnAttempt } from '../waiting/waiter.js';
 
 /**
@@ -50,8 +51,8 @@ export async function tryAcquire(
  * keeps a queue. While the lock is held, a thousand waiting callers in one process send no more requests than one.
  *
  * @throws {@link AcquireTimeoutError} `wait` ran out while somebody else, or this process, held the lock.
- * @throws {@link StoreError} the store could not be reached, which ends the wait of all callers in this process; or
- * `wait` ran out before the store had answered for this caller.
+ * @throws {@link StoreError} the store could not be reached, which ends the wait of all callers in this process that
+ * have not set `waitForStore`; or `wait` ran out before the store had answered for this caller.
  * @throws the reason of `signal`, if it aborts first.
  * @throws TypeError or RangeError for invalid arguments, before any request.
  */
@@ -62,7 +63,7 @@ export async function acquire(
 ): Promise<Lease> {
   const lock = { store, name };
   const resolved = resolveOptions(store, name, options, acquireOptions, Infinity);
-  const lease = await acquireOrWait(lock, resolved);
+  const lease = await throughOutages(store, resolved, (left) => acquireOrWait(lock, left));
   if (lease) return lease;
   throw timedOut(lock, resolved);
 }
@@ -87,7 +88,7 @@ export async function acquireOrWait(
   onAttempt?: OnAttempt,
 ): Promise<HeldLease | null> {
   const { wait, signal } = options;
-  if (wait === 0) return tryNow(lock, options);
+  if (wait === 0) return (await tryNow(lock, options)) ?? held(lock, options);
   signal?.throwIfAborted();
   const start = now();
   let lease: HeldLease | null;
@@ -99,6 +100,12 @@ export async function acquireOrWait(
   }
   if (lease) return inTime(lease, options);
   publishAbandoned(lock.name, options, start, 'timeout');
+  return held(lock, options);
+}
+
+/** The outcome of a refusal. After an outage, the holder may be an earlier try, so the outage is reported instead. */
+function held(lock: Lock, { lastError }: ResolvedOptions): null {
+  if (lastError && isUnreleased(lock)) throw lastError;
   return null;
 }
 

@@ -18,6 +18,7 @@ import {
 import { storeError } from '../lease/store-errors.js';
 import type { LockStore } from '../store.js';
 import { JointTries } from '../waiting/joint-tries.js';
+import { throughOutages } from '../waiting/outages.js';
 import { acquireOrWait, timedOut } from './acquire.js';
 import { acquireLaterLock } from './later-lock.js';
 
@@ -80,7 +81,9 @@ export async function acquireAll(
   options?: WithDurations<AcquireOptions>,
 ): Promise<Leases> {
   const wanted = readWanted(store, names, options, acquireOptions, Infinity);
-  const outcome = await acquireInOrder(store, wanted);
+  const outcome = await throughOutages(store, wanted.options, (left) =>
+    acquireInOrder(store, { ...wanted, options: left }),
+  );
   if (typeof outcome === 'string') throw timedOut({ store, name: outcome }, wanted.options);
   return outcome;
 }

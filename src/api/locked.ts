@@ -6,6 +6,7 @@ import { warn } from '../base/warnings.js';
 import type { HeldLease, Lease } from '../lease/lease.js';
 import { type AcquireOptions, checkBody, checkLock, resolveOptions } from '../lease/options.js';
 import type { LockStore } from '../store.js';
+import { throughOutages } from '../waiting/outages.js';
 import { acquireOrWait } from './acquire.js';
 
 /** The value of the body, or the reason why the body did not run. */
@@ -39,7 +40,8 @@ export async function locked<T>(
   checkLock(store, name);
   checkBody(name, body);
   const resolved = resolveOptions(store, name, options);
-  const lease = await acquireOrWait({ store, name }, resolved);
+  const lock = { store, name };
+  const lease = await throughOutages(store, resolved, (left) => acquireOrWait(lock, left));
   if (!lease) return { ran: false, reason: 'held' };
   const value = await runUnder(lease, body);
   return { ran: true, value };

@@ -21,6 +21,7 @@ import {
 } from '../lease/options.js';
 import { type Lock, LockRequest } from '../lease/request.js';
 import type { LockStore } from '../store.js';
+import { throughOutages } from '../waiting/outages.js';
 import { acquireOrWait } from './acquire.js';
 import { type Outcome, runUnder } from './locked.js';
 import { checkRecording, PeriodRun, type Run } from './record-in.js';
@@ -88,9 +89,17 @@ export async function once<T>(
   const warning = periodWarning(period, options.retain === undefined ? undefined : retain);
   if (warning) warnOnce(warning, 'DLOCK_SUSPICIOUS_PERIOD');
   const lock = { store, name };
-  const lease = await acquireOrWait(lock, withoutHolds(terms));
-  if (!lease) return { ran: false, reason: 'held' };
-  return runOnce(lease, doneMark(lock, period, retain, terms.timeout), body, terms);
+  let hasBegun = false;
+  const begin: typeof body = (lease, run) => {
+    hasBegun = true;
+    return body(lease, run);
+  };
+  const makeTry = async (left: ResolvedOptions): Promise<Outcome<T, 'held' | 'done'>> => {
+    const lease = await acquireOrWait(lock, withoutHolds(left));
+    if (!lease) return { ran: false, reason: 'held' };
+    return runOnce(lease, doneMark(lock, period, retain, terms.timeout), begin, terms);
+  };
+  return throughOutages(store, terms, makeTry, () => !hasBegun);
 }
 
 /** Removes two options that `runOnce` applies later: `maxHold` when the body starts, and `minHold` if it succeeds. */

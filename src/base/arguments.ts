@@ -1,6 +1,6 @@
 /** Checks arguments. A TypeError or RangeError says what was expected, and what was received. */
 import { type Duration, durationWarning, parseDuration } from './duration.js';
-import { hintFor } from './guesses.js';
+import { type Adviser, hintFor } from './guesses.js';
 import { shown } from './shown.js';
 import { warnOnce } from './warnings.js';
 
@@ -81,8 +81,15 @@ export function checkLimit(callee: Callee, option: string, limit: number): numbe
 /**
  * Checks that `options` is an object, and that all of its options are `known`: misspelt options, and those of other
  * libraries, must not be silently ignored. An option that is undefined counts as absent.
+ *
+ * @param advise replaces the hints for the options of other lock libraries.
  */
-export function checkOptions(callee: Callee, options: object, known: readonly string[]): void {
+export function checkOptions(
+  callee: Callee,
+  options: object,
+  known: readonly string[],
+  advise?: Adviser,
+): void {
   const isObject = typeof options === 'object' && options !== null;
   // Other libraries take a ttl here, some in seconds. The obvious repair, `{ ttl: 3600 }`, would mean 3.6 seconds.
   const requirement =
@@ -93,7 +100,7 @@ export function checkOptions(callee: Callee, options: object, known: readonly st
   for (const [option, value] of Object.entries(options)) {
     if (value === undefined || known.includes(option)) continue;
     const refusal = `Unknown option ${shown(option)} of ${wordsFor(callee)}: it takes ${known.join(', ')}`;
-    const hint = hintFor(option, known);
+    const hint = hintFor(option, known, advise);
     throw new TypeError(hint ? `${refusal}. ${hint}` : refusal);
   }
 }

@@ -32,6 +32,9 @@ export class DlockError extends Error {
   }
 }
 
+/** The message with which a store from `openStore` fails all requests after `close`. */
+export const storeClosed = 'the store has been closed';
+
 /** A request to a store. */
 export type Operation = 'acquire' | 'extend' | 'release';
 

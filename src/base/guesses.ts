@@ -1,20 +1,13 @@
 /** Tells a user what to write instead of an option from another library. */
 
 /** Maps each answer to the guesses that lead to it, separated by spaces. */
-type Answers = Readonly<Record<string, string>>;
+export type Answers = Readonly<Record<string, string>>;
 
 const lockOptions: Answers = {
   wait: 'wait timeout waitTimeout lockWaitTimeout acquireTimeout lock_timeout retries retryCount retryDelay backoff attempts acquireAttemptsLimit',
+  waitForStore: 'waitForStore',
   ttl: 'duration lockDuration lockTimeout stale',
   limit: 'limit concurrency shared',
-};
-
-/** The options of `schedule`. They outrank `lockOptions`: for a job, `retries` means `attempts`, not `wait`. */
-const jobOptions: Answers = {
-  attempts: 'retries retryCount',
-  retryDelay: 'backoff retryInterval retryJitter',
-  maxHold: 'timeout',
-  timeZone: 'tz timeZone utcOffset',
 };
 
 const remedies: Answers = {
@@ -29,46 +22,47 @@ const remedies: Answers = {
   'If the store has a prefix, set it with the store\'s option "prefix"': 'keyPrefix',
   'If a file has several names, name the lock by its real path': 'realpath',
   'Pass the name as the second argument of schedule or acquire': 'name',
-  'Leave it out: schedule runs a job on one server, and a run waits for the lock of the previous one':
-    'noOverlap waitForCompletion distributed',
-  'To run a job right away, call job.run()': 'runOnInit immediately',
-  'Count the runs yourself, and call job.stop()': 'maxExecutions',
-  'To delay a run, wait at the beginning of its body': 'maxRandomDelay',
-  'To start a job later, call schedule later': 'initialDelay',
 };
+
+/** Gives a hint for the unknown option `guess`, if it has one. */
+export type Adviser = (guess: string, known: readonly string[]) => string | undefined;
 
 /** The option among `known` that was probably meant. It may differ from the guess only in case, as `timezone` does. */
 export function meantOption(guess: string, known: readonly string[]): string | undefined {
-  const isJob = known.includes('attempts');
-  return [
-    known.find((option) => isAmong(guess, option)),
-    isJob ? answerTo(guess, jobOptions) : undefined,
-    answerTo(guess, lockOptions),
-  ].find((option) => option && known.includes(option));
+  return known.find((option) => isAmong(guess, option) || option === answerTo(guess, lockOptions));
 }
 
 /** Advice for a caller that has passed the option `guess` to a function that takes only the options `known`. */
-export function hintFor(guess: string, known: readonly string[]): string | undefined {
+export function hintFor(
+  guess: string,
+  known: readonly string[],
+  advise: Adviser = adviceOn,
+): string | undefined {
   const withoutUnit = guess.replace(/_?(ms|secs?|seconds|mins?|minutes|hours|days)$/i, '');
-  if (withoutUnit === guess) return adviceOn(guess, known);
+  if (withoutUnit === guess) return advise(guess, known);
   // A user who renamed `limitMs: 5000` to `limit: 5000` would give the lock 5000 holders.
   if (answerTo(withoutUnit, lockOptions) === 'limit') return undefined;
-  const hint = adviceOn(withoutUnit, known);
+  const hint = advise(withoutUnit, known);
   // A user who only renamed `ttlSeconds: 3600` would get 3.6 seconds.
   return hint && `${hint} Dlock counts time in milliseconds.`;
 }
 
-function adviceOn(guess: string, known: readonly string[]): string | undefined {
-  const isListed = [remedies, lockOptions].some((answers) => answerTo(guess, answers));
-  const meant = meantOption(guess, known) ?? (isListed ? undefined : optionWithin(guess, known));
-  if (meant) return `Did you mean "${meant}"?`;
+export function adviceOn(guess: string, known: readonly string[]): string | undefined {
+  const remedy = answerTo(guess, remedies);
+  const listed = answerTo(guess, lockOptions);
+  const meant =
+    meantOption(guess, known) ?? (remedy || listed ? undefined : optionWithin(guess, known));
+  // The retries of other libraries go on through an outage, which `wait` alone does not.
+  const more =
+    /retr|attempts|backoff/i.test(guess) && (listed || remedy)
+      ? ' To keep waiting through errors of the store, add "waitForStore".'
+      : '';
+  if (meant) return `Did you mean "${meant}"?${more}`;
   // Only locks, jobs and stores take a ttl. The other hints would mislead the caller of `release` or `schema`.
   if (!known.includes('ttl')) return undefined;
-  const remedy = answerTo(guess, remedies);
-  if (remedy) return `${remedy}.`;
-  const ofLock = answerTo(guess, lockOptions) ?? optionWithin(guess, ['wait']);
-  const option = ofLock ?? answerTo(guess, jobOptions);
-  return option && `Did you mean "${option}", an option of ${ofLock ? 'acquire' : 'schedule'}?`;
+  if (remedy) return `${remedy}.${more}`;
+  const option = listed ?? optionWithin(guess, ['wait']);
+  return option && `Did you mean "${option}", an option of acquire?${more}`;
 }
 
 /**
@@ -80,7 +74,7 @@ function optionWithin(guess: string, known: readonly string[]): string | undefin
   return known.find((option) => option !== 'limit' && wordsOf(guess).includes(wordsOf(option)));
 }
 
-function answerTo(guess: string, answers: Answers): string | undefined {
+export function answerTo(guess: string, answers: Answers): string | undefined {
   return Object.entries(answers).find(([, guesses]) => isAmong(guess, guesses))?.[0];
 }
 

@@ -61,6 +61,11 @@ export interface AcquireOptions extends LeaseOptions {
    * Default: `Infinity` for `acquire`, 0 for `locked`.
    */
   wait?: number | undefined;
+  /**
+   * Keep trying through errors of the store, until `wait` or `signal` ends the wait. If the store still fails when `wait`
+   * runs out, the call rejects with its `StoreError`. For `locked` and `once`, pass `wait`, too. Default: false.
+   */
+  waitForStore?: boolean | undefined;
 }
 
 /** Options of `once`. */
@@ -74,7 +79,8 @@ export interface OnceOptions extends Omit<AcquireOptions, 'limit'> {
 }
 
 /** Options of `lead`, which waits without limit, and whose leader excludes everybody else. */
-export interface LeadOptions extends Omit<AcquireOptions, 'wait' | 'limit' | 'signal'> {
+export interface LeadOptions
+  extends Omit<AcquireOptions, 'wait' | 'waitForStore' | 'limit' | 'signal'> {
   /**
    * Ends `lead`, which then rejects with `signal.reason`. A wait ends at once. If the body is running, the signal of
    * its lease aborts, and `lead` ends when the body has ended.
@@ -92,6 +98,9 @@ export interface ResolvedOptions {
   readonly signal: AbortSignal | undefined;
   readonly limit: number;
   readonly wait: number;
+  readonly waitForStore?: boolean;
+  /** Set if `waitForStore` has made the call start over after this error. */
+  readonly lastError?: Error | undefined;
   /** Aborts the signal of the lease, too, although the lease is still held: its holder is asked to release it. */
   readonly recall?: AbortSignal | undefined;
 }
@@ -99,8 +108,8 @@ export interface ResolvedOptions {
 /** The options that each function accepts. */
 export const adoptOptions = ['ttl', 'renew', 'minHold', 'maxHold', 'signal'] as const;
 export const leaseOptions = [...adoptOptions, 'limit'] as const;
-export const acquireOptions = [...leaseOptions, 'wait'] as const;
-export const onceOptions = [...adoptOptions, 'wait', 'retain'] as const;
+export const acquireOptions = [...leaseOptions, 'wait', 'waitForStore'] as const;
+export const onceOptions = [...adoptOptions, 'wait', 'waitForStore', 'retain'] as const;
 export const leadOptions = adoptOptions;
 
 /**
@@ -135,7 +144,7 @@ export function resolveOptionsOf(
   const must = requirements(lock);
   checkOptions(lock, options, known);
   const { renew = true, minHold: shortest = 0, maxHold: longest = Infinity } = options;
-  const { signal, limit = 1, wait: givenWait = defaultWait } = options;
+  const { signal, limit = 1, wait: givenWait = defaultWait, waitForStore = false } = options;
   const { maxTtl } = store;
   const ttl = readTime(lock, 'ttl', options.ttl ?? store.ttl ?? defaults.ttl, 1, maxTtl);
   const timeout = checkTime(lock, 'timeout', store.timeout ?? defaults.timeout, 1, longestTimer);
@@ -152,7 +161,12 @@ export function resolveOptionsOf(
   must(TypeError, isSignal, 'signal', 'be an AbortSignal', signal);
   if (checkLimit(lock, 'limit', limit) > 1) checkSharing(lock, store, limit);
   const wait = readWait(lock, givenWait);
-  return { ttl: Math.min(ttl, maxHold), renew, minHold, maxHold, timeout, signal, limit, wait };
+  must(TypeError, typeof waitForStore === 'boolean', 'waitForStore', 'be a boolean', waitForStore);
+  // `locked` and `once` do not wait by default, so the option alone would do nothing.
+  const hasWait = !waitForStore || wait > 0 || options.wait !== undefined;
+  must(TypeError, hasWait, 'wait', 'be given with waitForStore, such as "30s"', options.wait);
+  const life = Math.min(ttl, maxHold);
+  return { ttl: life, renew, minHold, maxHold, timeout, signal, limit, wait, waitForStore };
 }
 
 /** Checks the store and the name. Call it first: if either is missing, all other arguments have shifted. */

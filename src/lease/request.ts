@@ -27,6 +27,14 @@ interface Terms {
   readonly limit?: number;
 }
 
+/** The requests that are being given back, and whose last release has failed. */
+const unreleased = new Set<LockRequest>();
+
+/** Whether the store may refuse the lock only because this process has not yet been able to give it back. */
+export function isUnreleased({ store, name }: Lock): boolean {
+  return [...unreleased].some((request) => request.store === store && request.name === name);
+}
+
 /** All requests to the store for one lock with one token. */
 export class LockRequest implements Lock {
   readonly store: LockStore;
@@ -157,8 +165,16 @@ export class LockRequest implements Lock {
     // instance.
     const send = (caller: Caller) =>
       whenAdmitted(this.store, 'giveBack', caller, () => this.#release());
-    const release = () => throttleRelease(this.store, () => this.#ask('release', send));
+    const release = () => {
+      const answer = throttleRelease(this.store, () => this.#ask('release', send));
+      answer.then(
+        () => unreleased.delete(this),
+        () => unreleased.add(this),
+      );
+      return answer;
+    };
     await giveBack({ acquires, ttl, longestPause: timeout, release });
+    unreleased.delete(this);
   }
 
   #sendAcquire(): Promise<Attempt> {

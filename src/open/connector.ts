@@ -15,7 +15,7 @@ import { Alarm } from '../base/alarm.js';
 import { clock, pause } from '../base/clock.js';
 import { outsideCallers } from '../base/context.js';
 import { defaults } from '../base/defaults.js';
-import { reasonOf } from '../base/errors.js';
+import { reasonOf, storeClosed } from '../base/errors.js';
 import { growingPauses } from '../base/pauses.js';
 import { within } from '../base/time-limit.js';
 import type { LockStore } from '../index.js';
@@ -386,7 +386,7 @@ export class Connector {
   }
 
   #assertOpen(): void {
-    if (this.#isClosed) throw new Error('the store has been closed');
+    if (this.#isClosed) throw new Error(storeClosed);
   }
 }
 

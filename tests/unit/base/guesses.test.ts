@@ -14,10 +14,11 @@ const scheduleWith = (options: object) => schedule(store, 'a', '@daily', () => {
 
 test('a lock names the option that was meant', async () => {
   const meanings = {
-    wait: 'retries timeout acquireTimeout retryCount retryDelay backoff',
+    wait: 'timeout acquireTimeout',
     ttl: 'duration lockDuration lockTimeout stale',
     limit: 'concurrency',
     maxHold: 'maxhold',
+    waitForStore: 'waitforstore',
   };
   for (const [meant, guesses] of Object.entries(meanings)) {
     for (const guess of guesses.split(' ')) {
@@ -25,6 +26,18 @@ test('a lock names the option that was meant', async () => {
       await assert.rejects(acquire(store, 'a', guessed(guess)), advice);
     }
   }
+});
+
+test('the hints for retries name both wait and waitForStore', async () => {
+  const hint = /"wait".* To keep waiting through errors of the store, add "waitForStore"\.$/;
+  const guesses = 'retries retryCount retryDelay retryJitter backoff acquireAttemptsLimit';
+  for (const guess of guesses.split(' ')) {
+    await assert.rejects(acquire(store, 'a', guessed(guess)), hint);
+    await assert.rejects(tryAcquire(store, 'a', guessed(guess)), hint);
+    if (guess === 'retryDelay') continue;
+    assert.throws(() => scheduleWith(guessed(guess)), /Did you mean "(attempts|retryDelay)"\?$/);
+  }
+  assert.throws(() => scheduleWith(guessed('waitForStore')), /Leave it out: a job always/);
 });
 
 test('a guess that contains an option gets that option as its hint', async () => {
@@ -118,10 +131,10 @@ test("redlock's check of a signal works on a lease, and on a group of leases", a
 
 test('a function that cannot wait, and a store, refer to acquire', async () => {
   const advice = /Did you mean "wait", an option of acquire\?$/;
-  for (const guess of ['retries', 'timeout', 'wait', 'maxWait']) {
+  for (const guess of ['timeout', 'wait', 'maxWait']) {
     await assert.rejects(tryAcquire(store, 'a', guessed(guess)), advice);
   }
-  assert.throws(() => new MemoryStore(guessed('retryCount')), advice);
+  assert.throws(() => new MemoryStore(guessed('waitTimeout')), advice);
 });
 
 test('release does not refer to another function', async () => {

@@ -19,7 +19,7 @@
 import { Alarm } from '../../../base/alarm.js';
 import { clock, now, type TimerKind } from '../../../base/clock.js';
 import { outsideCallers } from '../../../base/context.js';
-import { reasonOf } from '../../../base/errors.js';
+import { reasonOf, storeClosed } from '../../../base/errors.js';
 import { within } from '../../../base/time-limit.js';
 import { deadAfter, graceOf, type PooledConnection, type Verdict } from './connection.js';
 import { Member, type State } from './member.js';
@@ -440,5 +440,5 @@ export class Pool<Connection extends PooledConnection> {
 }
 
 function closed(): Error {
-  return new Error('the store has been closed');
+  return new Error(storeClosed);
 }

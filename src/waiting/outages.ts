@@ -1,0 +1,94 @@
+/** The option `waitForStore`: after an error of the store, the call starts over. The local queue knows nothing of it. */
+import { clock } from '../base/clock.js';
+import { DlockError, storeClosed } from '../base/errors.js';
+import { growingPauses } from '../base/pauses.js';
+import { warn } from '../base/warnings.js';
+import type { ResolvedOptions } from '../lease/options.js';
+import type { LockStore } from '../store.js';
+import { sleepUnlessAborted } from './sleep.js';
+
+/** The pauses between two tries, in milliseconds. */
+const shortestPause = 100;
+const longestPause = 2_000;
+/** After how many milliseconds of errors a call warns. They may never end, since the password may be wrong. */
+const warnAfter = 10_000;
+/** For how many milliseconds after a warning the callers of the same store give no other. */
+const warningInterval = 60_000;
+/** When the callers of each store may warn again, by the monotonic clock. */
+const nextWarnings = new WeakMap<LockStore, number>();
+
+/** One try of a call, with what is left of its `wait`. */
+type Try<T> = (options: ResolvedOptions) => Promise<T>;
+
+/**
+ * Makes one try. With `waitForStore`, makes another after each error of the store, until `wait` or `signal` ends it.
+ *
+ * @param mayRepeat returns false once an error must reach the caller.
+ */
+export function throughOutages<T>(
+  store: LockStore,
+  options: ResolvedOptions,
+  makeTry: Try<T>,
+  mayRepeat?: () => boolean,
+): Promise<T> {
+  return options.waitForStore ? repeat(store, options, makeTry, mayRepeat) : makeTry(options);
+}
+
+async function repeat<T>(
+  store: LockStore,
+  options: ResolvedOptions,
+  makeTry: Try<T>,
+  mayRepeat = () => true,
+): Promise<T> {
+  const { signal, timeout } = options;
+  const end = clock.monotonic() + options.wait;
+  let { wait } = options;
+  let outage: Outage | undefined;
+  do {
+    const start = clock.monotonic();
+    try {
+      return await makeTry({ ...options, wait, lastError: outage?.error });
+    } catch (error) {
+      if (!mayPass(error) || !mayRepeat()) throw error;
+      // A failing store ends a try sooner. So this one has waited for a holder, and a new outage begins.
+      if (!outage || clock.monotonic() - start > 2 * timeout) outage = beginOutage(error);
+      // If the end of the wait has cut this try short, its "no answer" would hide the cause.
+      if (clock.monotonic() < end) outage.error = error;
+    }
+    warnIfDue(store, outage);
+    await sleepUnlessAborted(nextPause(outage, end - clock.monotonic()), signal);
+    signal?.throwIfAborted();
+    wait = end - clock.monotonic();
+  } while (wait > 0);
+  throw outage.error;
+}
+
+/** Whether another try may succeed. That includes a lease that `once` has lost before its body began. */
+function mayPass(error: unknown): error is DlockError {
+  return error instanceof DlockError && !error.message.includes(storeClosed);
+}
+
+/** A series of failed tries. */
+interface Outage {
+  /** The error of the last one. */
+  error: DlockError;
+  readonly pauses: ReturnType<typeof growingPauses>;
+  /** When to warn at the earliest, by the monotonic clock. */
+  readonly warnAt: number;
+}
+
+function beginOutage(error: DlockError): Outage {
+  const pauses = growingPauses(shortestPause, longestPause);
+  return { error, pauses, warnAt: clock.monotonic() + warnAfter };
+}
+
+function warnIfDue(store: LockStore, { error, warnAt }: Outage): void {
+  if (clock.monotonic() < Math.max(warnAt, nextWarnings.get(store) ?? 0)) return;
+  nextWarnings.set(store, clock.monotonic() + warningInterval);
+  warn(`A call keeps waiting for the store. ${error.message}`, 'DLOCK_WAITING_FOR_STORE');
+}
+
+/** The pauses shrink when little time is `left`, so that the call notices a store that has just come back. */
+function nextPause({ pauses }: Outage, left: number): number {
+  return Math.min(pauses.next().value, left > shortestPause ? left / 2 : left);
+}
