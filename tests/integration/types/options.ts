@@ -23,7 +23,7 @@ import {
 
 export async function maybe(store: LockStore, ms: number | undefined, signal?: AbortSignal) {
   const lease: LeaseOptions = { ttl: ms, renew: undefined, minHold: ms, signal };
-  const waiting: AcquireOptions = { ...lease, wait: ms };
+  const waiting: AcquireOptions = { ...lease, wait: ms, waitForStore: undefined };
   const retaining: OnceOptions = { ...waiting, retain: ms };
   [lease.ttl, lease.maxHold, waiting.wait, retaining.retain] satisfies (number | undefined)[];
   await once(store, 'a', 'b', () => {}, { ttl: '30s', wait: '1m', retain: '7d' });
@@ -43,6 +43,8 @@ export async function maybe(store: LockStore, ms: number | undefined, signal?: A
   (await lead(store, 'import', () => 1, leading)) satisfies number;
   // @ts-expect-error `lead` waits for as long as it takes.
   await lead(store, 'import', () => 1, { wait: 5_000 });
+  // @ts-expect-error `lead` always keeps trying through an outage.
+  await lead(store, 'import', () => 1, { waitForStore: true });
   // @ts-expect-error A leader leads alone.
   await lead(store, 'import', () => 1, { limit: 2 });
   // @ts-expect-error `tryAcquire` does not wait.
