@@ -59,6 +59,7 @@ test("the README's first program runs with tsx", async () => {
 
 /** The output of the programs of each page if no other process is running. */
 const outputs = {
+  'README.md': ['imported'],
   'docs/installing.md': ['imported'],
   'docs/once.md': ['imported'],
   'docs/schedule.md': ['', 'nothing is left to migrate'],
