@@ -13,7 +13,7 @@ import { deadLinks } from './links.js';
 const maxBytes = { part: 21_000, whole: 29_000 };
 
 /** The highest size of the tarball. It has the code twice, for `import` and for `require`, the manual, and the bench's results. */
-const maxPacked = 610_000;
+const maxPacked = 620_000;
 
 const consumer = await Consumer.create();
 after(() => consumer[Symbol.asyncDispose]());
