@@ -229,7 +229,7 @@ export class HeldLease implements Lease {
   }
 
   /** What `console.log` shows. It leaves out the token, which is a secret. */
-  [Symbol.for('nodejs.util.inspect.custom')](_depth: number, options: InspectOptions): string {
+  [inspect.custom](_depth: number, options: InspectOptions): string {
     const { name, fence } = this;
     const { phase: state, remaining } = this.#state;
     return `Lease ${inspect({ name, state, remaining: Math.floor(remaining), fence }, options)}`;

@@ -56,7 +56,7 @@ export class HeldLeases implements Leases {
   constructor(leases: readonly Lease[]) {
     this.#leases = leases;
     // Not methods: with computed names, bundlers could not drop this class from programs that do not use it.
-    Object.defineProperty(this, Symbol.for('nodejs.util.inspect.custom'), { value: showLeases });
+    Object.defineProperty(this, inspect.custom, { value: showLeases });
     Object.defineProperty(this, asyncDispose, { value: this.#dispose });
   }
 

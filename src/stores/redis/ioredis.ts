@@ -76,8 +76,7 @@ export class IoredisStore extends RedisLocks {
       evaluateDigest: evaluateBy('evalsha'),
       openSubscriber: (events: SubscriberEvents) => createSubscriber(client, events),
       reconnect: async () => reconnect(client as unknown as Reconnecting),
-      connections: () =>
-        (client.isCluster ? cluster.nodes() : [client]).map(({ stream }) => stream),
+      watchForResend: () => watchForResend(client),
       isConnected: () => client.status === 'ready',
       inOwnDatabase: (script: Script) => inDatabase(script, databaseToSelect(client as Selecting)),
       hasOneServer: !client.isCluster && !client.options.sentinels,
@@ -85,6 +84,18 @@ export class IoredisStore extends RedisLocks {
     };
     super('IoredisStore', access, options);
   }
+}
+
+function watchForResend(client: IoredisClient): () => void {
+  const connections = () =>
+    (client.isCluster ? (client as unknown as Cluster).nodes() : [client]).map(
+      ({ stream }) => stream,
+    );
+  const before = connections();
+  return () => {
+    if (connections().every((connection) => before.includes(connection))) return;
+    throw new Error('the connection was lost meanwhile, and the lock may have been released');
+  };
 }
 
 /** Where a `Redis` keeps its database. A `Cluster` has none of these. */

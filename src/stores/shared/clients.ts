@@ -60,7 +60,8 @@ const marks: Marks = [
   ['mysql2/promise or mariadb', 'query', 'execute', 'end'],
   ['memcache-client', 'xsend', 'gets'],
   ['postgres', 'unsafe', 'notify'],
-  ['Knex; pass a function that calls its raw()', 'raw', 'queryBuilder'],
+  // A function, which RedisStore must not take for a command function.
+  ['Knex', 'raw', 'queryBuilder'],
   ['pglite', 'query', 'exec', 'waitReady'],
   // A pool, then a single client.
   ['pg', 'query', 'Client', 'connect'],

@@ -6,6 +6,7 @@ const lookAlikes: Marks = [
   ['Drizzle; pass its $client', 'select', '$with'],
   ['Kysely; pass a function that calls its executeQuery()', 'selectFrom', 'executeQuery'],
   ['TypeORM; pass a function that calls its query()', 'query', 'getRepository'],
+  ['Knex; pass a function that calls its raw()', 'raw', 'queryBuilder'],
   ['Prisma; pass a function that calls its $queryRawUnsafe()', '$queryRawUnsafe'],
   ['mysql2 that calls back; pass what its .promise() gives', 'query', 'execute', 'promise'],
   ['a cluster of servers', 'query', 'execute', 'of'],
