@@ -4,9 +4,11 @@
  * notified, expects that to happen again. For a while, its local queues poll although the store notifies them.
  *
  * The end of a `minHold` can look the same, and the other library may be gone after a deployment. So one silent release
- * causes a limited number of polls.
+ * causes a limited number of polls. All times are in milliseconds.
  */
 import { clock } from '../base/clock.js';
+import { spread } from '../base/pauses.js';
+import { TimeLimit } from '../base/time-limit.js';
 import type { LockStore } from '../store.js';
 
 /** How many more local queues of each store may begin to poll. */
@@ -15,8 +17,14 @@ const queuesPerRelease = 20;
 const mostQueues = 1_000;
 /** How often one queue polls, unless it notices a silent release itself. */
 const pollsPerQueue = 200;
-/** A grant that comes up to this many milliseconds before the announced expiry may be due to that expiry. */
+/** The longest pause between two polls. By default, redlock asks every 200 milliseconds. */
+const longestPoll = 250;
+/** A queue asks this long before the holder's lease expires. A grant at the expiry would not show a release. */
+const probeLead = 150;
+/** A grant that comes up to this long before the announced expiry may be due to that expiry. */
 const expiryMargin = 10;
+/** By how much a grant may overtake the notification of a release, which comes on another connection. */
+const notificationLag = 20;
 
 /** Decides whether one local queue polls. */
 export class SilentReleases {
@@ -25,6 +33,8 @@ export class SilentReleases {
   #pollsLeft: number | undefined;
   /** A grant before this time shows a silent release. By the monotonic clock. */
   #heldUntil = -Infinity;
+  /** Counts the last grant as a silent release, unless a notification comes first. */
+  #verdict: TimeLimit | undefined;
 
   constructor(store: LockStore) {
     this.#store = store;
@@ -36,23 +46,36 @@ export class SilentReleases {
   }
 
   granted(): void {
-    if (this.#store.dlockSharesKeys && clock.monotonic() < this.#heldUntil) {
-      this.#beginPolling(queuesPerRelease);
-    }
+    const isSilent = this.#store.dlockSharesKeys && clock.monotonic() < this.#heldUntil;
     this.expectHeldFor(0);
+    if (!isSilent) return;
+    const count = () => {
+      this.#pollsLeft = pollsPerQueue;
+      this.#addQueues(queuesPerRelease);
+    };
+    // Polls often overtake a notification. If that counted, they would never end.
+    if (this.#pollsLeft) this.#verdict = new TimeLimit(notificationLag, count, 'idle');
+    else count();
   }
 
-  /** Returns whether the next sleep ends with a poll, and counts that poll. */
-  takePoll(): boolean {
-    if (this.#pollsLeft === undefined && queuesLeft.get(this.#store)) this.#beginPolling(-1);
-    if (!this.#pollsLeft) return false;
+  /** The store's queue has called this process, which only a release by Dlock makes it do. */
+  called(): void {
+    this.#verdict?.end();
+  }
+
+  /** For how long the queue may sleep without missing a silent release. If it polls, this counts the poll. */
+  longestSleep(pollPause: number, retryAfter = Infinity): number {
+    if (!this.#store.dlockSharesKeys) return Infinity;
+    if (this.#pollsLeft === undefined && queuesLeft.get(this.#store)) {
+      this.#pollsLeft = pollsPerQueue;
+      this.#addQueues(-1);
+    }
+    if (!this.#pollsLeft) return retryAfter > 2 * probeLead ? retryAfter - probeLead : Infinity;
     this.#pollsLeft -= 1;
-    return true;
+    return Math.min(pollPause, spread(longestPoll));
   }
 
-  /** @param change by how many the store's `queuesLeft` changes. */
-  #beginPolling(change: number): void {
-    this.#pollsLeft = pollsPerQueue;
-    queuesLeft.set(this.#store, Math.min(mostQueues, (queuesLeft.get(this.#store) ?? 0) + change));
+  #addQueues(count: number): void {
+    queuesLeft.set(this.#store, Math.min(mostQueues, (queuesLeft.get(this.#store) ?? 0) + count));
   }
 }

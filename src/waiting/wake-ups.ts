@@ -18,8 +18,6 @@ import { Sleep } from './sleep.js';
 
 /** The longest sleep, in milliseconds, if the store notifies this process: a notification may get lost. */
 const longestSleep = 3_000;
-/** The longest sleep while releases may be silent. By default, redlock asks every 200 milliseconds. */
-const longestSilentSleep = 250;
 /** After this share of the time for which the store keeps a place, this process asks again. */
 const shareOfPlace = 0.6;
 /** Within how many milliseconds a process asks again if the store notifies it. */
@@ -65,8 +63,10 @@ export class WakeUps {
     this.#lock = lock;
     this.#silentReleases = new SilentReleases(lock.store);
     this.patience = lock.store.watch ? undefined : pollingPatience;
-    this.#onNews = ({ token, after } = {}) => {
+    this.#onNews = (news) => {
+      const { token, after } = news ?? {};
       if (token !== undefined && !isOurs(token)) return;
+      if (news) this.#silentReleases.called();
       if (after !== undefined) this.#setAlarm(after);
       else this.wake(this.#isQueued ? 0 : this.#backoff.wakePause());
     };
@@ -167,16 +167,16 @@ export class WakeUps {
     else this.#sleep?.endWithin(ms);
   }
 
-  #longestSleep({ place, placeFor = 0, ahead }: Refusal): number {
+  #longestSleep({ place, placeFor = 0, ahead, retryAfter }: Refusal): number {
     if (place && ahead !== undefined) {
       return Math.min(placeFor * shareOfPlace, this.#approach.pause(ahead));
     }
     if (!this.#isWatching) return this.#backoff.pollPause();
+    const longest = spread(place ? placeFor * shareOfPlace : longestSleep);
     // The store keeps a place for longer if it is far from the front. From there, polls would jump the queue.
-    if (placeFor <= watchingPatience && this.#silentReleases.takePoll()) {
-      return Math.min(this.#backoff.pollPause(), spread(longestSilentSleep));
-    }
-    return spread(place ? placeFor * shareOfPlace : longestSleep);
+    if (placeFor > watchingPatience) return longest;
+    const pollPause = this.#backoff.pollPause();
+    return Math.min(longest, this.#silentReleases.longestSleep(pollPause, retryAfter));
   }
 
   /** If a watch cannot be opened, this process polls, and tries again after a later refusal. */

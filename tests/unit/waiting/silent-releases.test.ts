@@ -16,7 +16,13 @@ beforeEach(() => {
   store = connect();
 });
 
-const connect = () => Object.assign(new DistantStore(memory), { dlockSharesKeys: true });
+/** As on Redis, only a call from the queue comes with details. */
+function connect(): DistantStore {
+  const watch: DistantStore['watch'] = (name, wake) =>
+    memory.watch(name, (news) => wake(news?.token ? news : undefined));
+  return Object.assign(new DistantStore(memory), { dlockSharesKeys: true, watch });
+}
+
 const times = <T>(length: number, work: (index: number) => Promise<T>) =>
   clock.passing(Promise.all(Array.from({ length }, (_, index) => work(index))));
 
@@ -29,11 +35,11 @@ const endings = {
 /** Waits behind a holder that ends after `ms` milliseconds. Returns how late the grant is, and the number of attempts. */
 async function waitBehind(
   ending: keyof typeof endings,
-  { name = 'x', ms = 500, on = store } = {},
+  { name = 'x', ms = 500, ttl = 3_600_000, on = store } = {},
 ): Promise<{ delay: number; attempts: number }> {
   const count = () => on.attempts.filter((each) => each === name).length;
   const before = count();
-  assert.ok((await memory.acquire(name, 'holder', 3_600_000)).granted, `${name} is free`);
+  assert.ok((await memory.acquire(name, 'holder', ttl)).granted, `${name} is free`);
   const end = clock.monotonic() + ms;
   void pause(ms).then(() => endings[ending](name));
   await using _ = await acquire(on, name);
@@ -56,6 +62,25 @@ test('after one silent release, a process notices the next ones within a quarter
     const { delay } = await behind('silently', { name: `${index}`, ms });
     assert.ok(delay < 270, `${delay} ms after a hold of ${ms} ms`);
   }
+});
+
+for (const ttl of [500, 1_000, 2_000]) {
+  test(`a process notices silent releases of a holder whose ttl is only ${ttl} ms`, async () => {
+    await behind('silently', { ms: 50, ttl });
+    const { delay } = await behind('silently', { name: 'next', ms: 50, ttl });
+    assert.ok(delay < 100, `${delay} ms`);
+  });
+}
+
+test('polls that overtake the notification of a release do not keep the polling going', async () => {
+  await behind('silently');
+  const { watch } = store;
+  store.watch = (name, wake) =>
+    watch.call(store, name, (news) => void pause(25).then(() => wake(news)));
+  for (let round = 0; round < 20; round++) {
+    await behind('notifying', { name: `${round}`, ms: 100 + round });
+  }
+  await assertNoPolls();
 });
 
 test('a process keeps polling for as long as it meets silent releases, on one lock or on many', async () => {
@@ -135,6 +160,7 @@ test('a notification that overtakes a refusal causes no polls', async () => {
 test('a lock that expires when the store has said causes no polls', async () => {
   await memory.acquire('x', 'holder', 1_000);
   await clock.passing(acquire(store, 'x').then((lease) => lease.release()));
+  assert.equal(store.attempts.length, withoutPolls + 1, 'it asks once just before the expiry');
   await assertNoPolls();
 });
 
