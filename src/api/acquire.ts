@@ -15,7 +15,9 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../lease/options.js';
-import { isUnreleased, type Lock } from '../lease/request.js';
+import type { Lock } from '../lease/request.js';
+import { storeErrorOf } from '../lease/store-errors.js';
+import { unreleasedOf } from '../lease/unreleased.js';
 import type { LockStore } from '../store.js';
 import { LocalQueue } from '../waiting/local-queue.js';
 import { throughOutages } from '../waiting/outages.js';
@@ -103,10 +105,10 @@ export async function acquireOrWait(
   return held(lock, options);
 }
 
-/** The outcome of a refusal. After an outage, the holder may be an earlier try, so the outage is reported instead. */
-function held(lock: Lock, { lastError }: ResolvedOptions): null {
-  if (lastError && isUnreleased(lock)) throw lastError;
-  return null;
+/** The outcome of a refusal. A call that waits through an outage must not take a failed try for another holder. */
+function held({ store, name }: Lock, { waitForStore }: ResolvedOptions): null {
+  if (!waitForStore || ![...unreleasedOf(store)].some((each) => each.name === name)) return null;
+  throw storeErrorOf(name, 'acquire', new Error('a request that has failed may still hold it'));
 }
 
 async function tryNow(lock: Lock, options: ResolvedOptions): Promise<HeldLease | null> {

@@ -5,6 +5,7 @@ export type Answers = Readonly<Record<string, string>>;
 
 const lockOptions: Answers = {
   wait: 'wait timeout waitTimeout lockWaitTimeout acquireTimeout lock_timeout retries retryCount retryDelay backoff attempts acquireAttemptsLimit',
+  // Listed so that a function without this option does not suggest `wait` for it.
   waitForStore: 'waitForStore',
   ttl: 'duration lockDuration lockTimeout stale',
   limit: 'limit concurrency shared',

@@ -99,8 +99,6 @@ export interface ResolvedOptions {
   readonly limit: number;
   readonly wait: number;
   readonly waitForStore?: boolean;
-  /** Set if `waitForStore` has made the call start over after this error. */
-  readonly lastError?: Error | undefined;
   /** Aborts the signal of the lease, too, although the lease is still held: its holder is asked to release it. */
   readonly recall?: AbortSignal | undefined;
 }

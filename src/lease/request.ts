@@ -14,6 +14,7 @@ import { inBackground } from './background.js';
 import { throttleRelease } from './release-line.js';
 import { shareTry } from './shared-tries.js';
 import { noAnswer, storeError } from './store-errors.js';
+import { unreleasedOf } from './unreleased.js';
 
 /** A lock of a store. */
 export interface Lock {
@@ -25,14 +26,6 @@ interface Terms {
   readonly ttl: number;
   readonly timeout: number;
   readonly limit?: number;
-}
-
-/** The requests that are being given back, and whose last release has failed. */
-const unreleased = new Set<LockRequest>();
-
-/** Whether the store may refuse the lock only because this process has not yet been able to give it back. */
-export function isUnreleased({ store, name }: Lock): boolean {
-  return [...unreleased].some((request) => request.store === store && request.name === name);
 }
 
 /** All requests to the store for one lock with one token. */
@@ -165,6 +158,8 @@ export class LockRequest implements Lock {
     // instance.
     const send = (caller: Caller) =>
       whenAdmitted(this.store, 'giveBack', caller, () => this.#release());
+    const unreleased = unreleasedOf(this.store);
+    if (!acquires.isAnswered) unreleased.add(this);
     const release = () => {
       const answer = throttleRelease(this.store, () => this.#ask('release', send));
       answer.then(

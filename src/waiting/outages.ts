@@ -47,12 +47,12 @@ async function repeat<T>(
   do {
     const start = clock.monotonic();
     try {
-      return await makeTry({ ...options, wait, lastError: outage?.error });
+      return await makeTry({ ...options, wait });
     } catch (error) {
-      if (!mayPass(error) || !mayRepeat()) throw error;
-      // A failing store ends a try sooner. So this one has waited for a holder, and a new outage begins.
+      if (!isTemporary(error) || !mayRepeat()) throw error;
+      // A try that took this long was waiting for a holder, so the store has worked in between.
       if (!outage || clock.monotonic() - start > 2 * timeout) outage = beginOutage(error);
-      // If the end of the wait has cut this try short, its "no answer" would hide the cause.
+      // A try that the end of the wait has cut short says "no answer", which would hide the cause.
       if (clock.monotonic() < end) outage.error = error;
     }
     warnIfDue(store, outage);
@@ -64,7 +64,7 @@ async function repeat<T>(
 }
 
 /** Whether another try may succeed. That includes a lease that `once` has lost before its body began. */
-function mayPass(error: unknown): error is DlockError {
+function isTemporary(error: unknown): error is DlockError {
   return error instanceof DlockError && !error.message.includes(storeClosed);
 }
 

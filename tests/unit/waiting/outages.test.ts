@@ -134,6 +134,21 @@ for (const [name, call] of Object.entries(calls)) {
       await assert.rejects(clock.passing(call({ wait: '3s', waitForStore })), StoreError);
     });
 
+    test('does not say "held" for a lock that a failed request of another caller may hold', async () => {
+      const { acquire: send } = store;
+      store.acquire = (...request) => send(...request).then(down);
+      fault = (_, method) => (method === 'release' ? never : undefined);
+      await assert.rejects(tryAcquire(store, 'x'), StoreError);
+      store.acquire = send;
+      for (const wait of [0, '3s']) {
+        const refused = clock.passing(call({ wait, waitForStore }));
+        await assert.rejects(
+          refused,
+          /^StoreError: .*a request that has failed may still hold it$/,
+        );
+      }
+    });
+
     test('says "held" beside failing releases of other locks and of other stores', async () => {
       await memory.acquire('x', 'holder', 60_000);
       const broken = { acquire: down, extend: down, release: down };
@@ -305,8 +320,15 @@ test('acquireAll does not say "held" for a lock that it has not been able to giv
   fault = (name) => (name === 'y' ? down() : undefined);
   for (let wait = 500; wait < 10_000; wait += 500) {
     const call = acquireAll(connect(), [`x ${wait}`, 'y'], { wait, waitForStore });
-    await assert.rejects(clock.passing(call), /^StoreError: .*connection refused/);
+    await assert.rejects(clock.passing(call), StoreError);
   }
+});
+
+test('callers of acquireAll whose waits end together all say "held"', async () => {
+  await memory.acquire('y', 'holder', 60_000);
+  fault = (_, method) => (method === 'release' ? pause(10) : undefined);
+  const both = [1, 2].map(() => calls.acquireAll?.({ wait: '1s', waitForStore }));
+  assert.deepEqual(await clock.passing(Promise.all(both)), [false, false]);
 });
 
 test('acquireAll takes its first lock again if the store has forgotten it in a restart', async () => {
