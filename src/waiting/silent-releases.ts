@@ -46,7 +46,7 @@ export class SilentReleases {
   }
 
   granted(): void {
-    const isSilent = this.#store.dlockSharesKeys && clock.monotonic() < this.#heldUntil;
+    const isSilent = clock.monotonic() < this.#heldUntil;
     this.expectHeldFor(0);
     if (!isSilent) return;
     const count = () => {
@@ -58,8 +58,8 @@ export class SilentReleases {
     else count();
   }
 
-  /** The store's queue has called this process, which only a release by Dlock makes it do. */
-  called(): void {
+  /** The store has reported a release by another process, which may have come before the last grant. */
+  notified(): void {
     this.#verdict?.end();
   }
 

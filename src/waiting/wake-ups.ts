@@ -9,6 +9,7 @@ import { clock } from '../base/clock.js';
 import { disposerOf } from '../base/dispose.js';
 import { growingPauses, spread } from '../base/pauses.js';
 import type { Refusal } from '../lease/attempt.js';
+import { LocalLock } from '../lease/local-locks.js';
 import type { Lock } from '../lease/request.js';
 import type { News } from '../store.js';
 import { Approach } from './approach.js';
@@ -66,7 +67,10 @@ export class WakeUps {
     this.#onNews = (news) => {
       const { token, after } = news ?? {};
       if (token !== undefined && !isOurs(token)) return;
-      if (news) this.#silentReleases.called();
+      // A notification without details may be for this process's own release, unless it still holds the lock.
+      if (news || LocalLock.find(lock.store, lock.name)?.leases.length) {
+        this.#silentReleases.notified();
+      }
       if (after !== undefined) this.#setAlarm(after);
       else this.wake(this.#isQueued ? 0 : this.#backoff.wakePause());
     };

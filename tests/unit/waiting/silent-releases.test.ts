@@ -35,7 +35,7 @@ const endings = {
 /** Waits behind a holder that ends after `ms` milliseconds. Returns how late the grant is, and the number of attempts. */
 async function waitBehind(
   ending: keyof typeof endings,
-  { name = 'x', ms = 500, ttl = 3_600_000, on = store } = {},
+  { name = 'x', ms = 500, ttl = 3_600_000, work = 0, on = store } = {},
 ): Promise<{ delay: number; attempts: number }> {
   const count = () => on.attempts.filter((each) => each === name).length;
   const before = count();
@@ -43,7 +43,9 @@ async function waitBehind(
   const end = clock.monotonic() + ms;
   void pause(ms).then(() => endings[ending](name));
   await using _ = await acquire(on, name);
-  return { delay: clock.monotonic() - end, attempts: count() - before };
+  const delay = clock.monotonic() - end;
+  await pause(work);
+  return { delay, attempts: count() - before };
 }
 
 const behind = (...args: Parameters<typeof waitBehind>) => clock.passing(waitBehind(...args));
@@ -79,6 +81,16 @@ test('polls that overtake the notification of a release do not keep the polling 
     watch.call(store, name, (news) => void pause(25).then(() => wake(news)));
   for (let round = 0; round < 20; round++) {
     await behind('notifying', { name: `${round}`, ms: 100 + round });
+  }
+  await assertNoPolls();
+});
+
+test('an overtaken notification without details, as in a quorum, does not keep the polling going', async () => {
+  await behind('silently');
+  const { watch } = store;
+  store.watch = (name, wake) => watch.call(store, name, () => void pause(25).then(() => wake()));
+  for (let round = 0; round < 20; round++) {
+    await behind('notifying', { name: `${round}`, ms: 100 + round, work: 50 });
   }
   await assertNoPolls();
 });
@@ -133,6 +145,22 @@ test('standbys that have each waited behind a minHold poll only at the front, an
   assert.equal((await attemptsInMinute()).filter((count) => count > 30).length, 0);
   stop.abort();
   await clock.passing(Promise.allSettled(standbys));
+});
+
+test('a silent release counts once, however many readers it lets in', async () => {
+  await memory.acquire('x', 'holder', 3_600_000);
+  void pause(500).then(() => endings.silently('x'));
+  await times(5, () => acquire(store, 'x', { limit: Infinity, renew: false }));
+  const waits = await times(30, (index) => waitBehind('notifying', { name: `${index}`, ms: 100 }));
+  assert.equal(waits.filter(({ attempts }) => attempts > withoutPolls).length, 20);
+});
+
+test('a wait that follows right after the first silent release is polled', async () => {
+  const send = store.acquire.bind(store);
+  store.acquire = (name, ...rest) =>
+    name === 'next' ? memory.acquire(name, ...rest) : send(name, ...rest);
+  await behind('silently');
+  assert.ok((await behind('silently', { name: 'next' })).delay < 270, 'it is noticed soon');
 });
 
 test('a store whose keys only Dlock uses is never polled', async () => {
