@@ -1,5 +1,5 @@
 /**
- * Remembers the requests that are being given back after a failure, until the store answers their release. The store
+ * Remembers the requests that are being given back after a failure or an abort, until the store answers their release. The store
  * may refuse a lock only because such a request holds it.
  */
 import type { LockStore } from '../store.js';

@@ -324,11 +324,40 @@ test('acquireAll does not say "held" for a lock that it has not been able to giv
   }
 });
 
-test('callers of acquireAll whose waits end together all say "held"', async () => {
+test('a lock that a healthy store is still taking back from acquireAll counts as held', async () => {
   await memory.acquire('y', 'holder', 60_000);
-  fault = (_, method) => (method === 'release' ? pause(10) : undefined);
-  const both = [1, 2].map(() => calls.acquireAll?.({ wait: '1s', waitForStore }));
+  fault = (_, method) => (method === 'release' ? pause(100) : undefined);
+  const both = [1_000, 1_050].map((wait) => calls.acquireAll?.({ wait, waitForStore }));
   assert.deepEqual(await clock.passing(Promise.all(both)), [false, false]);
+});
+
+describe('after a failed attempt on a held lock', () => {
+  const tryNow = (options = {}) => clock.passing(locked(store, 'x', body, { wait: 0, ...options }));
+  const held = { ran: false, reason: 'held' };
+  async function failAttempt(release: Fault): Promise<void> {
+    await memory.acquire('x', 'holder', 600_000);
+    fault = down;
+    await assert.rejects(tryNow(), StoreError);
+    fault = (name, method) => (method === 'release' ? release(name, method) : undefined);
+  }
+
+  test('a call says "held" as soon as the store has answered one release', async () => {
+    await failAttempt(() => undefined);
+    await clock.advance(200);
+    assert.deepEqual(await tryNow({ waitForStore }), held);
+  });
+
+  test('a call says "held" once the attempt has expired, although no release is answered', async () => {
+    await failAttempt(down);
+    await assert.rejects(tryNow({ waitForStore }), StoreError);
+    await clock.advance(60_000);
+    assert.deepEqual(await tryNow({ waitForStore }), held);
+  });
+
+  test('a call without the option says "held" at once', async () => {
+    await failAttempt(down);
+    assert.deepEqual(await tryNow(), held);
+  });
 });
 
 test('acquireAll takes its first lock again if the store has forgotten it in a restart', async () => {
