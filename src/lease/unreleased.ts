@@ -1,6 +1,6 @@
 /**
- * Remembers the requests that are being given back after a failure or an abort, until the store answers their release. The store
- * may refuse a lock only because such a request holds it.
+ * Remembers the requests that are being given back after a failure or an abort, until the store answers their
+ * release. The store may refuse a lock only because such a request holds it.
  */
 import type { LockStore } from '../store.js';
 

@@ -9,7 +9,7 @@
 import { clock } from '../base/clock.js';
 import { spread } from '../base/pauses.js';
 import { TimeLimit } from '../base/time-limit.js';
-import type { LockStore } from '../store.js';
+import type { LockStore, News } from '../store.js';
 
 /** How many more local queues of each store may begin to poll. */
 const queuesLeft = new WeakMap<LockStore, number>();
@@ -35,6 +35,8 @@ export class SilentReleases {
   #heldUntil = -Infinity;
   /** Counts the last grant as a silent release, unless a notification comes first. */
   #verdict: TimeLimit | undefined;
+  /** Whether a lease of this process has ended since that grant. */
+  #hasReleased = false;
 
   constructor(store: LockStore) {
     this.#store = store;
@@ -49,6 +51,7 @@ export class SilentReleases {
     const isSilent = clock.monotonic() < this.#heldUntil;
     this.expectHeldFor(0);
     if (!isSilent) return;
+    this.#hasReleased = false;
     const count = () => {
       this.#pollsLeft = pollsPerQueue;
       this.#addQueues(queuesPerRelease);
@@ -58,9 +61,13 @@ export class SilentReleases {
     else count();
   }
 
-  /** The store has reported a release by another process, which may have come before the last grant. */
-  notified(): void {
-    this.#verdict?.end();
+  leaseEnded(): void {
+    this.#hasReleased = true;
+  }
+
+  /** A release by this process causes a notification without `news`, too. That must not change the verdict. */
+  notified(news: News | undefined): void {
+    if (news || !this.#hasReleased) this.#verdict?.end();
   }
 
   /** For how long the queue may sleep without missing a silent release. If it polls, this counts the poll. */

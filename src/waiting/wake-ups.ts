@@ -9,7 +9,6 @@ import { clock } from '../base/clock.js';
 import { disposerOf } from '../base/dispose.js';
 import { growingPauses, spread } from '../base/pauses.js';
 import type { Refusal } from '../lease/attempt.js';
-import { LocalLock } from '../lease/local-locks.js';
 import type { Lock } from '../lease/request.js';
 import type { News } from '../store.js';
 import { Approach } from './approach.js';
@@ -67,10 +66,7 @@ export class WakeUps {
     this.#onNews = (news) => {
       const { token, after } = news ?? {};
       if (token !== undefined && !isOurs(token)) return;
-      // A notification without details may be for this process's own release, unless it still holds the lock.
-      if (news || LocalLock.find(lock.store, lock.name)?.leases.length) {
-        this.#silentReleases.notified();
-      }
+      this.#silentReleases.notified(news);
       if (after !== undefined) this.#setAlarm(after);
       else this.wake(this.#isQueued ? 0 : this.#backoff.wakePause());
     };
@@ -115,6 +111,10 @@ export class WakeUps {
     this.#backoff.granted();
     this.#approach.granted();
     this.#silentReleases.granted();
+  }
+
+  leaseEnded(): void {
+    this.#silentReleases.leaseEnded();
   }
 
   /**

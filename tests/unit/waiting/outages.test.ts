@@ -155,8 +155,8 @@ for (const [name, call] of Object.entries(calls)) {
       await assert.rejects(tryAcquire(broken, 'x'), StoreError);
       fault = (name, method) =>
         name === 'z' || (method === 'acquire' && elapsed() === 0) ? down() : undefined;
-      const waiting = call({ wait: '10s', waitForStore });
-      await clock.advance(9_000);
+      const waiting = call({ wait: '20s', waitForStore });
+      await clock.advance(19_000);
       await assert.rejects(tryAcquire(store, 'z'), StoreError);
       assert.equal(await clock.passing(waiting), false);
     });

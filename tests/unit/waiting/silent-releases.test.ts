@@ -28,7 +28,7 @@ const times = <T>(length: number, work: (index: number) => Promise<T>) =>
 
 /** Ways in which a holder ends. To let a lock expire early is the same for its waiters as to delete its key. */
 const endings = {
-  silently: (name: string) => memory.extend(name, 'holder', 1),
+  silently: (name: string) => memory.extend(name, 'holder', 0),
   notifying: (name: string) => memory.release(name, 'holder'),
 };
 
@@ -89,10 +89,28 @@ test('an overtaken notification without details, as in a quorum, does not keep t
   await behind('silently');
   const { watch } = store;
   store.watch = (name, wake) => watch.call(store, name, () => void pause(25).then(() => wake()));
-  for (let round = 0; round < 20; round++) {
-    await behind('notifying', { name: `${round}`, ms: 100 + round, work: 50 });
+  for (let round = 0; round < 60; round++) {
+    await behind('notifying', { name: `${Math.floor(round / 3)}`, ms: 100 + round, work: 50 });
   }
   await assertNoPolls();
+});
+
+test('the release of one reader does not hide the silent release that let the readers in', async () => {
+  await behind('silently');
+  const { watch } = store;
+  let notify = () => {};
+  store.watch = (name, wake) => {
+    notify = wake;
+    return watch.call(store, name, wake);
+  };
+  await memory.acquire('shared', 'holder', 3_600_000);
+  void pause(500).then(() => endings.silently('shared'));
+  await times(2, async (index) => {
+    const lease = await acquire(store, 'shared', { limit: Infinity, renew: false });
+    if (index === 0) await Promise.all([lease.release(), pause(15).then(notify)]);
+  });
+  const waits = await times(50, (index) => waitBehind('notifying', { name: `${index}`, ms: 100 }));
+  assert.equal(waits.filter(({ attempts }) => attempts > withoutPolls).length, 39);
 });
 
 test('a process keeps polling for as long as it meets silent releases, on one lock or on many', async () => {
