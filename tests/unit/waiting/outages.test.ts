@@ -320,7 +320,7 @@ test('acquireAll does not say "held" for a lock that it has not been able to giv
   fault = (name) => (name === 'y' ? down() : undefined);
   for (let wait = 500; wait < 10_000; wait += 500) {
     const call = acquireAll(connect(), [`x ${wait}`, 'y'], { wait, waitForStore });
-    await assert.rejects(clock.passing(call), StoreError);
+    await assert.rejects(clock.passing(call), /^StoreError: .*connection refused/);
   }
 });
 
