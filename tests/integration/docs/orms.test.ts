@@ -16,7 +16,12 @@ import { acquire, type LockStore, once, settled, tryAcquire } from 'dlock-js';
 import { MysqlStore } from 'dlock-js/mysql';
 import { openStore } from 'dlock-js/open';
 import { PostgresStore, schema } from 'dlock-js/postgres';
+import { drizzle as onMysql } from 'drizzle-orm/mysql2';
+import { drizzle as onPostgres } from 'drizzle-orm/node-postgres';
+import { type SQL, sql } from 'drizzle-orm/sql';
+import { transformSync } from 'esbuild';
 import { execa } from 'execa';
+import { createPool } from 'mysql2/promise';
 import { Pool } from 'pg';
 import { DataTypes, Sequelize } from 'sequelize';
 import { DataSource, EntitySchema } from 'typeorm';
@@ -32,6 +37,7 @@ import { temporaryDirectory } from '../../support/servers/directories.js';
 import { sharedPostgres } from '../../support/servers/postgres.js';
 import { rememberWarnings } from '../../support/warnings.js';
 import { mysqlRecipe, postgresRecipe, settingOf } from './orm-recipes.js';
+import { shown } from './reader.js';
 
 const packages = fileURLToPath(new URL('../../node_modules', import.meta.url));
 const warnings = rememberWarnings();
@@ -188,6 +194,29 @@ async function createCounter(orm: Orm) {
   return { read, write, increment: async () => write((await read()) + 1) };
 }
 
+interface Drizzle {
+  transaction(
+    work: (tx: { execute(query: SQL): Promise<unknown> }) => Promise<void>,
+  ): Promise<void>;
+  readonly $client: { end(): Promise<void> };
+}
+
+/** The function `statement` of the program in docs/exactly-once.md that imports this driver of Drizzle. */
+function drizzleRecipe(driver: string): (text: string, values: unknown[]) => SQL {
+  const program = shown('docs/exactly-once.md', 'ts').find((code) =>
+    code.includes(`'drizzle-orm/${driver}'`),
+  );
+  const [code] = /^function statement\(.*?^\}$/ms.exec(program ?? '') ?? [];
+  assert.ok(code, `docs/exactly-once.md has no function for ${driver}`);
+  return new Function('sql', `return ${transformSync(code, { loader: 'ts' }).code}`)(sql);
+}
+
+function openDrizzle({ type, url }: Database) {
+  const db: Drizzle = type === 'postgres' ? onPostgres(url) : onMysql({ client: createPool(url) });
+  const statement = drizzleRecipe(type === 'postgres' ? 'node-postgres' : 'mysql2');
+  return { db, statement, [Symbol.asyncDispose]: () => db.$client.end() };
+}
+
 const schemaTools = {
   async 'drizzle-kit'({ type, url }: Database, setting: object) {
     await mkdir(join(packages, '.cache'), { recursive: true });
@@ -302,6 +331,24 @@ for (const [server, open] of Object.entries({ PostgreSQL: openPostgres, MySQL: o
       await run('around', () => orm.transaction(increment));
       assert.equal(await read(), 1);
     });
+  });
+
+  test(`${server}, Drizzle: recordIn counts only if its transaction is committed`, async () => {
+    await using database = await open();
+    await using drizzle = openDrizzle(database);
+    const { db, statement } = drizzle;
+    // The body always fails, so only recordIn can have recorded the period.
+    const report = (isRolledBack: boolean) =>
+      once(database.store, 'report', '2026-11-24', async (_lease, run) => {
+        await db.transaction(async (tx) => {
+          await run.recordIn((text, values) => tx.execute(statement(text, values)));
+          if (isRolledBack) throw new Error('rolled back');
+        });
+        throw new Error('committed');
+      });
+    await assert.rejects(report(true), /^Error: rolled back$/);
+    await assert.rejects(report(false), /^Error: committed$/);
+    assert.deepEqual(await report(false), { ran: false, reason: 'done' });
   });
 
   describe(`${server}, schema tools`, () => {
