@@ -30,7 +30,9 @@ test('each program that runs until it is stopped has a test', () => {
 
 describe('a reader who follows a page sees what it shows', { concurrency: true }, () => {
   for (const { title, code, output } of jobs) {
-    test(`${title} runs its job, and ends on SIGTERM`, async () => {
+    // The program of the README leaves the shutdown to the guide.
+    const shutsDown = !title.startsWith('README.md');
+    test(`${title} runs its job${shutsDown ? ', and ends on SIGTERM' : ''}`, async () => {
       assert.ok(output, 'the page shows what the program prints');
       await using server = await startRedis();
       using project = new Project({ DLOCK_STORE: server.url, NEXT_RUNTIME: 'nodejs' });
@@ -42,7 +44,7 @@ describe('a reader who follows a page sees what it shows', { concurrency: true }
       // On a busy machine, the job may first report that it has missed some of these seconds.
       const hasPrinted = () => outline(job.printed()).includes(outline(output));
       await eventually(`it prints ${output}`, hasPrinted, 100_000);
-      await job.ends('SIGTERM');
+      if (shutsDown) await job.ends('SIGTERM');
     });
   }
 

@@ -13,8 +13,8 @@ import { assertPrinted, Project, shown } from './reader.js';
 const [live, onCall] = ['docs/production.md', 'docs/on-call.md'];
 const urlOn = (page: string) => /^export DLOCK_STORE='(.*)'$/m.exec(shown(page, 'sh').join())?.[1];
 
-const [program = ''] = shown(live, 'js');
-const worker = program
+const [[logging], [program]] = [shown(live, 'js'), shown('docs/jobs.md', 'js')];
+const worker = `${logging}${program}`
   .replace("'* * * * *'", "'* * * * * *'")
   .replace("timeout: '3s'", "$&, owner: 'web-3 pid 4711'");
 // The import ends only at Ctrl-C. If it ended with its lease, the worker could release the period before --break took it.
@@ -48,6 +48,7 @@ async function follow(store: string): Promise<void> {
   const healthy = project.start('worker.mjs');
   await until('the import has run', () => healthy.printed().includes(': ran'));
   await healthy.ends('SIGINT');
+  assertPrinted(/^.*: ran$/m.exec(healthy.printed())?.[0] ?? '', shown(live, 'text')[0]);
   assert.equal(await alertSays(), '');
 
   await project.save('stuck.mjs', stuckWorker);
