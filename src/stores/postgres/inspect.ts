@@ -79,8 +79,8 @@ export function inspectPostgres(
           ? ['starts_with(name, $1)', shownNameOf(prefix + start)]
           : [`key = ${keyOf('$1')}`, keys.of(start).key];
       // `xmax` is the transaction that last changed the row. While it is open, it has a lock on its own id.
-      const text = `SELECT name, pid FROM ${table} AS locks JOIN pg_locks ON transactionid = locks.xmax
-        WHERE granted AND mode = 'ExclusiveLock' AND pid IS NOT NULL AND ${isWanted}`;
+      const text = `SELECT name, own.pid FROM ${table} AS locks JOIN pg_locks AS own ON own.transactionid = locks.xmax
+        WHERE own.granted AND own.mode = 'ExclusiveLock' AND own.pid IS NOT NULL AND ${isWanted}`;
       const { rows } = await query<{ name: string; pid: number }>(text, [value]);
       return rows.map((row) => ({
         name: nameIn(row.name, start),
@@ -88,13 +88,13 @@ export function inspectPostgres(
       }));
     },
     async replace(name, holder, token) {
-      const entry = `jsonb_build_array(holders -> mine -> 0, holders -> mine -> 1)`;
+      const entry = `jsonb_build_array(holders -> tokens.mine -> 0, holders -> tokens.mine -> 1)`;
       const [change, isHeld] = holder.isShared
         ? [
-            `holders = holders - mine || jsonb_build_object(replacement, ${entry})`,
-            `token = '>shared' AND jsonb_exists(holders, mine)`,
+            `holders = holders - tokens.mine || jsonb_build_object(tokens.replacement, ${entry})`,
+            `token = '>shared' AND jsonb_exists(holders, tokens.mine)`,
           ]
-        : ['token = replacement, holders = NULL', 'token = mine'];
+        : ['token = tokens.replacement, holders = NULL', 'token = tokens.mine'];
       // $1 is the key, $2 the holder's token, and $3 the token that replaces it.
       const text = `UPDATE ${table} SET ${change}
         FROM (SELECT CAST($2 AS text) AS mine, CAST($3 AS text) AS replacement) AS tokens

@@ -41,7 +41,7 @@ held AS MATERIALIZED (
   SELECT asked.*, ends, fence, awaited, holders, queue,
     CASE WHEN ends > statement_timestamp() THEN ${holderOf('row')} ELSE '' END AS holder,
     token = '' AS is_open
-  FROM asked JOIN ${table} AS row ON key = id FOR UPDATE OF row
+  FROM asked JOIN ${table} AS row ON key = asked.id FOR UPDATE OF row
 ),
 live AS MATERIALIZED (
   SELECT held.*,
@@ -107,18 +107,19 @@ called AS MATERIALIZED (
 const change = (table: string) => `
 changed AS (
   UPDATE ${table} AS row SET
-    token = CASE WHEN several <> '{}' THEN '>shared' WHEN stays THEN '' ELSE single END,
+    token = CASE WHEN called.several <> '{}' THEN '>shared' WHEN called.stays THEN '' ELSE called.single END,
     ends = CASE
-      WHEN several <> '{}' THEN (
-        SELECT to_timestamp(max(CAST(value ->> 0 AS float8)) / 1000) FROM jsonb_each(several))
-      WHEN fits THEN to_timestamp((now + ${reservationTtl}) / 1000)
-      ELSE alone_ends END,
+      WHEN called.several <> '{}' THEN (
+        SELECT to_timestamp(max(CAST(value ->> 0 AS float8)) / 1000) FROM jsonb_each(called.several))
+      WHEN called.fits THEN to_timestamp((called.now + ${reservationTtl}) / 1000)
+      ELSE called.alone_ends END,
     fence = called.fence,
     awaited = called.awaited,
-    holders = CASE WHEN stays OR single = holder AND single <> '' AND single NOT LIKE '>%' THEN called.holders
-      ELSE nullif(several, '{}') END,
-    queue = nullif(CASE WHEN fits THEN places - 0 ELSE places END, '[]')
-  FROM called WHERE key = id
+    holders = CASE
+      WHEN called.stays OR called.single = called.holder AND called.single <> '' AND called.single NOT LIKE '>%'
+      THEN called.holders ELSE nullif(called.several, '{}') END,
+    queue = nullif(CASE WHEN called.fits THEN called.places - 0 ELSE called.places END, '[]')
+  FROM called WHERE key = called.id
   RETURNING called.*
 ),
 told AS (
@@ -243,21 +244,21 @@ UNION ALL SELECT true, CAST(fence AS text), NULL, NULL, NULL, 0 FROM created`;
  * the lock, or has lost its place; then run `acquireQueued`.
  */
 export const readPlace = (table: string) => `
-SELECT ahead, rest + ahead * ${stagger} AS delay
+SELECT rank.ahead, holding.rest + rank.ahead * ${stagger} AS delay
 FROM (
   SELECT ${keyOf('$1')} AS id, CAST($2 AS text) AS place, ${now} AS now, ${setLockTimeout('$3')}
-) AS asked JOIN ${table} AS row ON key = id,
+) AS asked JOIN ${table} AS row ON key = asked.id,
 LATERAL (
   SELECT ordinality - 1 AS ahead, CAST(value ->> 2 AS float8) AS most
   FROM jsonb_array_elements(queue) WITH ORDINALITY AS each
-  WHERE value ->> 0 = place
+  WHERE value ->> 0 = asked.place
 ) AS rank,
 LATERAL (
-  SELECT CASE WHEN token = '>shared' THEN (SELECT min(CAST(value ->> 0 AS float8)) FROM jsonb_each(holders)) - now
+  SELECT CASE WHEN token = '>shared' THEN (SELECT min(CAST(value ->> 0 AS float8)) FROM jsonb_each(holders)) - asked.now
     ELSE CAST(extract(epoch FROM ends - statement_timestamp()) * 1000 AS float8) END AS rest
 ) AS holding
-WHERE ${holderOf('row')} <> '' AND rest + ahead * ${stagger} > 0
-  AND CASE WHEN token = '>shared' AND ahead = 0 THEN ${countOf('holders')} >= most ELSE true END`;
+WHERE ${holderOf('row')} <> '' AND holding.rest + rank.ahead * ${stagger} > 0
+  AND CASE WHEN token = '>shared' AND rank.ahead = 0 THEN ${countOf('holders')} >= rank.most ELSE true END`;
 
 /**
  * Releases the lock, or gives up the token's place or reservation. An heir is not notified, since it asks right behind
