@@ -115,22 +115,31 @@ ON DUPLICATE KEY UPDATE fence = LAST_INSERT_ID(fence), ends = VALUES(ends)`;
 }
 
 /**
- * Returns the ids of the places of dead processes, at most a batch, without locking any row. A process counts as dead
- * if its place has expired, or if it began to wait before `since` and so should have taken the free lock first.
+ * Whether the process of a place counts as dead: its place has expired, or it began to wait before a time (`?`) and so
+ * should have taken the free lock first.
  */
-export function deadPlaces({ table }: Statements, { id }: HashedRequest, since = 0): Statement {
+const isDead = `(fence < ? OR ends <= ${now})`;
+
+/** Returns the ids of a lock's dead places, at most a batch, without locking any row. */
+export function deadPlaces({ table }: Statements, { id }: HashedRequest, since: number): Statement {
   const text = `SELECT ${indexHint(table)} HEX(id) AS id FROM ${table}
-WHERE id BETWEEN UNHEX(?) AND UNHEX(?) AND id <> UNHEX(?) AND (fence < ? OR ends <= ${now}) LIMIT ${batch}`;
+WHERE id BETWEEN UNHEX(?) AND UNHEX(?) AND id <> UNHEX(?) AND ${isDead} LIMIT ${batch}`;
   return { text, values: [...rangeOf(id), id, since] };
 }
 
+/**
+ * Removes places. Each place other than the token's own must still be dead: its process may have renewed it meanwhile.
+ *
+ * @param since as for {@link deadPlaces}.
+ */
 export function removePlaces(
   { table, setLockTimeout }: Statements,
+  request: HashedRequest,
   places: readonly string[],
+  since: number,
 ): Statement {
   const list = places.map(() => 'UNHEX(?)').join(', ');
-  return {
-    text: `${setLockTimeout}DELETE ${indexHint(table)} FROM ${table} WHERE id IN (${list})`,
-    values: [...places],
-  };
+  const text = `${setLockTimeout}DELETE ${indexHint(table)} FROM ${table}
+WHERE id IN (${list}) AND (id = UNHEX(?) OR ${isDead})`;
+  return { text, values: [...places, placeOf(request), since] };
 }

@@ -103,7 +103,7 @@ export class Queue {
   reserved(heir: HashedRequest): void {
     const place = placeOf(heir);
     // An heir loses its place. Otherwise the lock would seem reserved for it again after its own release.
-    if (this.#places.has(place)) this.#removeLater(place, [place]);
+    if (this.#places.has(place)) this.#removeLater(place, heir, [place]);
     this.#places.set(place, { ...newPlace, firstUntil: Infinity });
   }
 
@@ -138,7 +138,7 @@ export class Queue {
     const fence = await this.#server.run(this.#statements.takeAsFirst(request, true));
     if (fence > 0) {
       this.#contended = request.id;
-      return this.#granted(place, fence, isHeir ? [] : [place]);
+      return this.#granted(request, fence, isHeir ? [] : [place]);
     }
     if (isHeir) return undefined;
     this.#places.set(place, known);
@@ -156,22 +156,20 @@ export class Queue {
     const view = viewOf(await this.#server.query(readQueue(this.#statements, request, since)));
     const { fence, freeFor, ahead, others, isAwaited, hasPlace, expired } = view;
     const ownPlace = hasPlace ? [place] : [];
-    if (fence > 0) return this.#granted(place, fence, ownPlace);
+    if (fence > 0) return this.#granted(request, fence, ownPlace);
     const left = graceOfOthers(ahead) - freeFor;
     if (left <= 0) {
       const taken = await this.#take(request, others > 0);
       this.#contended = others > 0 ? request.id : undefined;
-      const dead =
-        ahead > 0 ? deadPlaces(this.#statements, request, Math.min(since, view.now)) : undefined;
-      if (taken > 0) return this.#granted(place, taken, ownPlace, dead);
+      const deadBefore = ahead > 0 ? Math.min(since, view.now) : undefined;
+      if (taken > 0) return this.#granted(request, taken, ownPlace, deadBefore);
     }
     const retryAfter = left > 0 ? left : undefined;
     if (patience === undefined) return { granted: false, retryAfter };
     if (freeFor < 0 && !isAwaited) await this.#server.run(this.#statements.markAwaited(request));
     // The first in the queue removes expired places. Otherwise they would pile up under a leader that holds the lock
     // for months.
-    if (ahead === 0 && expired > 0)
-      this.#removeLater(request.id, [], deadPlaces(this.#statements, request));
+    if (ahead === 0 && expired > 0) this.#removeLater(request.id, request, [], 0);
     this.#places.set(place, placeAfterRefusal(known, view, retryAfter));
     return { granted: false, retryAfter, placeFor: 2 * patience, ahead };
   }
@@ -187,7 +185,7 @@ export class Queue {
   /** Gives up the place of a token, or a reservation for it. */
   async leave(request: HashedRequest, isHeir: boolean): Promise<void> {
     if (isHeir) await this.#server.query(this.#statements.cancelReservation(request));
-    await this.#remove([placeOf(request)]);
+    await this.#remove(request, [placeOf(request)]);
   }
 
   /**
@@ -204,9 +202,9 @@ export class Queue {
     await Promise.all(this.#removals.values());
   }
 
-  async #remove(places: readonly string[]): Promise<void> {
+  async #remove(request: HashedRequest, places: readonly string[], deadBefore = 0): Promise<void> {
     try {
-      await this.#server.query(removePlaces(this.#statements, places));
+      await this.#server.query(removePlaces(this.#statements, request, places, deadBefore));
     } catch (error) {
       if (!isDenied(error)) throw error;
       this.#isOpen = false;
@@ -235,22 +233,24 @@ export class Queue {
     return { ...newPlace, since, renewAt: present + patience };
   }
 
-  #granted(place: string, fence: number, places: string[], dead?: Statement): Attempt {
+  #granted(request: HashedRequest, fence: number, places: string[], deadBefore?: number): Attempt {
+    const place = placeOf(request);
     this.#places.delete(place);
-    if (places.length > 0 || dead) this.#removeLater(place, places, dead);
+    if (places.length > 0 || deadBefore) this.#removeLater(place, request, places, deadBefore);
     return { granted: true, fence };
   }
 
   /**
    * Removes places in the background, unless a removal with this key is running.
    *
-   * @param dead finds the places of dead processes, which are removed as well.
+   * @param deadBefore if given, expired places are removed as well, and those that began to wait before this time.
    */
-  #removeLater(key: string, places: string[], dead?: Statement): void {
+  #removeLater(key: string, request: HashedRequest, places: string[], deadBefore?: number): void {
     if (this.#removals.has(key)) return;
     const remove = async () => {
-      const all = [...places, ...(dead ? valuesOf(await this.#server.query(dead)) : [])];
-      if (all.length > 0) await this.#remove(all);
+      const search = deadBefore !== undefined && deadPlaces(this.#statements, request, deadBefore);
+      const all = [...places, ...(search ? valuesOf(await this.#server.query(search)) : [])];
+      if (all.length > 0) await this.#remove(request, all, deadBefore);
     };
     const forget = () => this.#removals.delete(key);
     this.#removals.set(key, remove().then(forget, forget));
