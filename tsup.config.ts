@@ -45,8 +45,11 @@ const withShared: Plugin = {
 /** The files with Lua scripts. A user's minifier leaves the text of a script as it is. */
 const withLua = /\/redis\/(scripts|lua-fragments)\.ts$/;
 
+/** Indentation, and the spaces beside commas and some operators. No string in the scripts has these. */
+const optionalSpaces = /^ +|(?<=,) | ([=~<>]?=|[<>+*]) /gm;
+
 /**
- * Drops doc comments, which the declarations have, and the indentation of Lua scripts. The bundler would keep the
+ * Drops doc comments, which the declarations have, and the optional spaces of Lua scripts. The bundler would keep the
  * comments inside of classes.
  */
 const compacted: Plugin = {
@@ -54,7 +57,10 @@ const compacted: Plugin = {
   setup({ onLoad }) {
     onLoad({ filter: /\/src\/.*\.ts$/, namespace: 'file' }, ({ path }) => {
       const code = readFileSync(path, 'utf8').replace(/^ *\/\*\*.*?\*\/\n/gms, '');
-      return { contents: withLua.test(path) ? code.replace(/^ +/gm, '') : code, loader: 'ts' };
+      return {
+        contents: withLua.test(path) ? code.replace(optionalSpaces, '$1') : code,
+        loader: 'ts',
+      };
     });
   },
 };

@@ -82,3 +82,29 @@ test('a user without the right to the key can still extend a lease', async (t) =
   await store.acquire('adopted', 'a', minute);
   assert.equal(await new RedisStore(narrow).extend('adopted', 'a', minute, 1), true);
 });
+
+test('a user without the right to TIME cannot get the fence of the previous holder by asking twice', async (t) => {
+  await admin.sendCommand('ACL SETUSER timeless on >secret ~* +@all -time'.split(' '));
+  const timeless = await logIn('timeless');
+  t.after(() => timeless.destroy());
+  await store.acquire('repeated', 'a', minute);
+  await store.release('repeated', 'a');
+  for (const patience of [undefined, undefined, 1_000, 1_000]) {
+    await assert.rejects(new RedisStore(timeless).acquire('repeated', 'b', minute, patience));
+  }
+  assert.equal(await admin.get('dlock:repeated'), null);
+});
+
+test('through a command function, an extension and the request for its fence share a round trip', async () => {
+  await store.acquire('apart', 'a', minute);
+  const events: string[] = [];
+  const byFunction = new RedisStore(async (command, args) => {
+    events.push('sent');
+    const reply = await client.sendCommand([command, ...args]);
+    events.push('answered');
+    return reply;
+  });
+  assert.equal(await byFunction.extend('apart', 'a', 20 * minute, 1), true);
+  assert.deepEqual(events, ['sent', 'sent', 'answered', 'answered']);
+  assert.equal(await minutesOf('apart'), 30);
+});

@@ -95,15 +95,15 @@ test('a command function gets one lock in each request, and its errors do not re
   const store = new RedisStore(send);
   const extensions = ['a', 'b'].map((name) => store.extend(name, 'token', 1_000));
   await Promise.all(extensions.map((each) => assert.rejects(each, { message: 'OOM no memory' })));
-  assert.equal(send.mock.callCount(), 2);
+  assert.equal(send.mock.callCount(), 4, 'for each lock, the extension and its fence');
 });
 
 test('an extension without an owner is repeated only if one of its keys may have caused the error', async () => {
   const requestsAfter = {
     'MISCONF Redis is configured to save RDB snapshots': 1,
     "NOPERM this user has no permissions to run the 'eval' command": 1,
-    'NOPERM No permissions to access a key': 2,
-    "ERR 'EVAL' command keys must in same slot": 2,
+    'NOPERM No permissions to access a key': 3,
+    "ERR 'EVAL' command keys must in same slot": 3,
   };
   for (const [message, requests] of Object.entries(requestsAfter)) {
     const evaluate = mock.fn(() => Promise.reject(new Error(message)));
