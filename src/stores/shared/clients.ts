@@ -38,8 +38,8 @@ export function clientShown(client: unknown, library = libraryOf(client)): strin
 }
 
 /**
- * The properties by which a client is recognized. The first row whose properties all exist wins. It names the library,
- * or describes a client that no store accepts.
+ * A table of the properties by which clients are recognized. The first row whose properties all exist wins. It names
+ * the library, or describes a client that no store accepts.
  */
 export type Marks = readonly (readonly [library: string, ...properties: string[]])[];
 
@@ -57,6 +57,7 @@ const marks: Marks = [
     'createScript',
   ],
   ['Bun; pass (command, args) => redis.send(command, args) to RedisStore', 'send', 'hmget'],
+  ['mysql2', 'query', 'execute', 'promise'],
   ['mysql2/promise or mariadb', 'query', 'execute', 'end'],
   ['memcache-client', 'xsend', 'gets'],
   ['postgres', 'unsafe', 'notify'],
