@@ -227,6 +227,7 @@ export class Connector {
    * Pings the old client, and tries new ones, until one of them answers. It goes on for one `timeout` if the old client
    * may still answer, or is reconnecting: so requests outlast a quick restart of Redis.
    */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: the order of these checks decides how fast a store recovers, and the ping and the loop share their state.
   async #findWorkingClient(old: Connected, health: Health, lock: string): Promise<Connected> {
     const end = clock.monotonic() + this.timeout;
     let earlyPing: Promise<unknown> | undefined;

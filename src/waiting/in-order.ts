@@ -45,8 +45,7 @@ export async function takeInOrder(
   try {
     for (const [index, grant] of grants.entries()) {
       const lease = await (end ? Promise.race([grant.answer, end]) : grant.answer);
-      if (!(lease instanceof HeldLease)) return lease ? 'refused' : 'late';
-      if (!lease.held) return 'late';
+      if (!(lease instanceof HeldLease && lease.held)) return endingOf(lease);
       if (take(lease, index)) grant.forget();
       pauseAt ??= clock.monotonic() + longestBlock;
       if (clock.monotonic() < pauseAt) continue;
@@ -57,4 +56,9 @@ export async function takeInOrder(
   } finally {
     for (const grant of grants) grant.release();
   }
+}
+
+/** Explains an answer that is no valid lease: a refusal, a lease that has already run out, or no answer at all. */
+function endingOf(answer: unknown): Ending {
+  return answer && !(answer instanceof HeldLease) ? 'refused' : 'late';
 }
