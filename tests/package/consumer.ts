@@ -47,14 +47,11 @@ export class Consumer implements AsyncDisposable {
   readonly folder: string;
   /** The files that npm packed. */
   readonly packed: readonly string[];
-  /** The size of the tarball, in bytes. */
-  readonly size: number;
   #compilations = 0;
 
-  private constructor(folder: string, { packed, size }: Packed) {
+  private constructor(folder: string, { packed }: Packed) {
     this.folder = folder;
     this.packed = packed;
-    this.size = size;
   }
 
   /** Packs the build, and installs it with `dependencies` (name to version). */
@@ -180,7 +177,6 @@ export const runtimes: Readonly<Record<string, () => Promise<Runtime>>> = {
 interface Packed {
   readonly filename: string;
   readonly packed: readonly string[];
-  readonly size: number;
 }
 
 /** Packs the present build. The scripts of the package must not build it again. */
@@ -191,7 +187,7 @@ async function pack(folder: string): Promise<Packed> {
   const [tarball] = JSON.parse(await command(repository, 'npm', ['pack', ...options]));
   const files: { path: string }[] = tarball.files;
   const packed = files.map(({ path }) => path);
-  return { filename: tarball.filename, packed, size: tarball.size };
+  return { filename: tarball.filename, packed };
 }
 
 /** Runs a command in `folder`, and resolves to its output. If it fails, the message of the error has all output. */

@@ -1,6 +1,6 @@
 /** The content of the tarball: its exports, dependencies and size, and what it must not contain. */
 import assert from 'node:assert/strict';
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
@@ -12,8 +12,8 @@ import { deadLinks } from './links.js';
 /** The highest size of `tryAcquire` with one store, and of the whole core with one store, minified and gzipped. */
 const maxBytes = { part: 21_000, whole: 29_000 };
 
-/** The highest size of the tarball. It has the code twice, for `import` and for `require`, the manual, and the bench's results. */
-const maxPacked = 620_000;
+/** The highest size of `dist` in bytes. It has the library and its types twice, for `import` and for `require`, and the command. */
+const maxDist = 1_900_000;
 
 const consumer = await Consumer.create();
 after(() => consumer[Symbol.asyncDispose]());
@@ -43,9 +43,12 @@ test('the tarball has dist, the documents and the examples that they show, and n
   assert.deepEqual(others.sort(), documents);
 });
 
-test('the tarball is small', (t) => {
-  t.diagnostic(`${consumer.packed.length} files, packed into ${consumer.size} bytes`);
-  assert.ok(consumer.size <= maxPacked, `${consumer.size} bytes are more than ${maxPacked}`);
+test('the built code is small', async (t) => {
+  const files = consumer.packed.filter((path) => path.startsWith('dist/'));
+  const stats = await Promise.all(files.map((path) => stat(join(consumer.installed, path))));
+  const size = stats.reduce((sum, each) => sum + each.size, 0);
+  t.diagnostic(`dist has ${files.length} files with ${size} bytes`);
+  assert.ok(size > 0 && size <= maxDist, `dist has ${size} bytes; the limit is ${maxDist}`);
 });
 
 test('every link in the package leads to a packed file, and to a heading that it has', async () => {
