@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { readArguments } from '../../../src/cli/arguments.js';
 import { UsageError } from '../../../src/open/errors.js';
-import { anyText, checkCases, optional } from '../../support/properties.js';
+import { anyText, checkCases, optional, seededRuns } from '../../support/properties.js';
 
 /** The words of an option, and the settings that they stand for. */
 interface Option {
@@ -131,8 +131,8 @@ function assertRefused(argv: string[], cause: string): void {
   assert.ok(result.message.includes(cause), `${JSON.stringify(argv)}: ${result.message}`);
 }
 
-test("options keep their meaning in any order and spelling, and the command's own words stay as they are", () =>
-  checkCases(runs, { read: 1 }, ({ options: { words, means }, ...job }) => {
+test("options keep their meaning in any order and spelling, and the command's own words stay as they are", () => {
+  const property = fc.property(runs, ({ options: { words, means }, ...job }) => {
     const expected = { ...runDefaults, ...means, ...job };
     expected.ttl = Math.min(expected.ttl, expected.maxHold);
     const command = ['--', job.command, ...job.commandArguments];
@@ -140,8 +140,9 @@ test("options keep their meaning in any order and spelling, and the command's ow
     assert.deepEqual(resultOf([job.name, ...words, ...command]), expected);
     const name = `-${job.name}`;
     assert.deepEqual(resultOf([...words, '--', name, ...command]), { ...expected, name });
-    return 'read';
-  }));
+  });
+  fc.assert(property, seededRuns(500));
+});
 
 /** Words that make any command line invalid, each with a part of the message. */
 const mistakes = Object.entries({

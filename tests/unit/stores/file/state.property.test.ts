@@ -8,7 +8,13 @@ import fc from 'fast-check';
 import { isRecord, readLock, writeLock } from '../../../../src/stores/file/record.js';
 import { parseState, stateName } from '../../../../src/stores/file/state.js';
 import { type Holder, QueuedLock } from '../../../../src/stores/shared/cas/queued-lock.js';
-import { anyText, anyToken, checkCases, optional } from '../../../support/properties.js';
+import {
+  anyText,
+  anyToken,
+  checkCases,
+  optional,
+  seededRuns,
+} from '../../../support/properties.js';
 
 const number = fc.maxSafeNat();
 const plain = { noNullPrototype: true };
@@ -20,7 +26,7 @@ test('file: a state is read from its file name, and a name with one damaged fiel
     fc.uuid().map((id) => `@1-${id}`),
   );
   const states = fc.record({ generation: number, fence: number, end: number, token }, plain);
-  return checkCases(fc.tuple(states, fc.nat(2)), { read: 1 }, ([state, index]) => {
+  const property = fc.property(states, fc.nat(2), (state, index) => {
     const fields = [state.generation, state.fence, state.end, state.token].map(String);
     assert.equal(stateName(state), fields.join());
     assert.deepEqual(parseState(fields.join()), state);
@@ -29,8 +35,8 @@ test('file: a state is read from its file name, and a name with one damaged fiel
       assert.equal(parseState(name), undefined, name);
     }
     assert.equal(parseState(fields.toSpliced(index, 1).join()), undefined);
-    return 'read';
   });
+  fc.assert(property, seededRuns(500));
 });
 
 const holder: fc.Arbitrary<Holder> = fc.record(

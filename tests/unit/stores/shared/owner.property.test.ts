@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { ownerRecord, readOwner } from '../../../../src/stores/shared/owner.js';
-import { anyText, anyToken, checkCases } from '../../../support/properties.js';
+import { anyText, anyToken, checkCases, seededRuns } from '../../../support/properties.js';
 
 const owners = fc.record({
   token: anyToken,
@@ -15,15 +15,16 @@ const owners = fc.record({
   since: fc.maxSafeNat(),
 });
 
-test('an owner record is ASCII, shows only the start of the token, and is read back as text or bytes', () =>
-  checkCases(owners, { read: 1 }, ({ token, label, since }) => {
+test('an owner record is ASCII, shows only the start of the token, and is read back as text or bytes', () => {
+  const property = fc.property(owners, ({ token, label, since }) => {
     const record = ownerRecord(token, { label, since }) ?? '';
     assert.match(record, new RegExp(`^${token.slice(0, 8)} ${since} [!-~]+$`));
     for (const stored of [record, Buffer.from(record)]) {
       assert.deepEqual(readOwner(token, stored), { label: label.toWellFormed(), since });
     }
-    return 'read';
-  }));
+  });
+  fc.assert(property, seededRuns(500));
+});
 
 test("a damaged record, or another token's, names no owner", () =>
   checkCases(fc.tuple(owners, fc.nat(7)), { read: 1 }, ([{ token, ...owner }, digit]) => {
