@@ -154,6 +154,12 @@ const refused: Record<string, [client: object, hint: string]> = {
   'some of a cluster of mariadb': [otherCluster.of('one'), 'a cluster of servers'],
 };
 
+test('RedisStore does not send a pool of mysql2 with callbacks to MysqlStore, which refuses it', () => {
+  assert.throws(() => new RedisStore(pool.pool as never), {
+    message: 'RedisStore needs a client of redis, not a client of mysql2',
+  });
+});
+
 for (const [name, [client, hint]] of Object.entries(refused)) {
   test(`MysqlStore: ${name} is rejected`, () => {
     assert.throws(() => new MysqlStore(client as never), {
