@@ -2,8 +2,8 @@
  * Lets the callers of a shared lock ask together while the store keeps granting it. Otherwise each of them would wait
  * for the round trips of all callers before it.
  *
- * The attempts of a burst take no place in the store's queue, and the store refuses them while another process has one.
- * After a refusal, the local queue asks for its first caller alone again.
+ * The attempts of a burst do not join the store's queue, and the store refuses them while another process waits in it
+ * for the held lock. After a refusal, the local queue asks for its first caller alone again.
  */
 import { clock, type Moment, now } from '../base/clock.js';
 import type { LockStore } from '../store.js';
@@ -11,7 +11,7 @@ import { type Ending, mostTogether, takeInOrder } from './in-order.js';
 import { PendingGrant } from './pending-grant.js';
 import type { Waiter } from './waiter.js';
 
-/** Bursts that grow slowly have one attempt for this many grants in a row. */
+/** After a refusal, a burst grows by one attempt for this many grants in a row. */
 const grantsPerAttempt = 3;
 
 /** The bursts of one local queue. */
@@ -27,6 +27,8 @@ export class Bursts {
   #lingering = 0;
   /** When the store last granted a shared lease. */
   grantedAt: Moment = -Infinity;
+  /** The callers of the burst in flight. */
+  callers: readonly Waiter[] = [];
 
   constructor(store: LockStore) {
     this.#store = store;
@@ -70,9 +72,9 @@ export class Bursts {
   }
 
   /**
-   * How many attempts a burst may have. Readers all go at once. But other processes may hold most of a semaphore, so its
-   * bursts start small and double. After a refusal they grow more slowly, which keeps the wasted requests few. So do
-   * those of readers after a burst that was late.
+   * How many attempts a burst may have, if the store has room for them. Readers have no bound. But other processes may
+   * hold most of a semaphore, so its bursts start small and double. After a refusal they grow more slowly, which keeps
+   * the wasted requests few. So do those of readers after a burst that was late.
    */
   #size(limit: number): number {
     if (limit === Infinity && !this.#wasLate) return limit;
@@ -80,7 +82,10 @@ export class Bursts {
   }
 
   async #serve(callers: readonly Waiter[]): Promise<Ending> {
-    const grants = callers.map((caller) => new PendingGrant(this.#store, caller.attempt({})));
+    this.callers = callers;
+    const grants = callers.map((caller) =>
+      caller.inContext(() => new PendingGrant(this.#store, caller.attempt({}))),
+    );
     const ending = await takeInOrder(grants, (lease, index) => {
       const caller = callers[index] as Waiter;
       this.granted();
@@ -88,6 +93,7 @@ export class Bursts {
       lease.startMinHold(caller.options.minHold);
       return caller.resolve(lease);
     });
+    this.callers = [];
     if (ending !== 'granted') this.endStreak();
     this.#wasLate ||= ending === 'late';
     return ending;

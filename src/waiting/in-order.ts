@@ -14,7 +14,7 @@ import type { PendingGrant } from './pending-grant.js';
 export type Ending = 'granted' | 'refused' | 'late';
 
 /**
- * A store has one attempt in flight for this many milliseconds of the ttl or the timeout, whichever is shorter.
+ * The ttl or the timeout, whichever is shorter, must have this many milliseconds for each attempt in flight.
  * Sending the attempts, reading their answers and releasing the leases must take only a small part of that time.
  */
 const timePerAttempt = 15;

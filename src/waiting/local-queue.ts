@@ -108,11 +108,11 @@ export class LocalQueue implements Successors, WaiterEvents {
   timedOut(waiter: Waiter): void {
     const { limit } = waiter.options;
     // Say "held" only if the lock is known to have been held. If leases of this process keep out the first caller, they
-    // also keep out the callers behind it.
+    // also keep out the callers behind it. But they do not keep out a caller of a burst: one of them may be its own.
     const { first = waiter } = this.#waiters;
-    const isHeld =
-      this.wasHeldSince(waiter.since) || this.#isFull(Math.min(limit, first.options.limit));
-    if (isHeld) waiter.resolve(null);
+    const isKeptOut =
+      this.#isFull(Math.min(limit, first.options.limit)) && !this.#bursts.callers.includes(waiter);
+    if (this.wasHeldSince(waiter.since) || isKeptOut) waiter.resolve(null);
     else if (!waiter.prolong()) {
       const cause = whyUnserved(this.#lock.store, waiter, this.#bursts.grantedAt, this.#request);
       waiter.reject(storeErrorOf(this.#lock.name, 'acquire', cause));
@@ -163,7 +163,7 @@ export class LocalQueue implements Successors, WaiterEvents {
       this.#heldUntil = Math.max(this.#heldUntil, Math.min(now(), lease.deadline));
       this.#gaveUpAt += after;
     }
-    if (after > 0 && !lease.isExclusive) this.#bursts.lingers(after);
+    if (after > 0 && !lease.isExclusive) outsideCallers(() => this.#bursts.lingers(after));
     if (release) this.#trackRelease(release, lease.isExclusive ? now() + after : -Infinity);
     // If the lock is shared, and this process has a place in the store's queue, the store notifies it when there is
     // room. But it does not notify anybody when a lease expires that was released with `after`.
@@ -283,7 +283,7 @@ export class LocalQueue implements Successors, WaiterEvents {
     this.#turnLeases += 1;
     this.#wakeUps.granted();
     // The caller may have stopped waiting in the meantime. Then the lock must be given back.
-    if (!first.resolve(outcome)) outcome.discard();
+    if (!first.resolve(outcome)) first.inContext(() => outcome.discard());
   }
 
   #leavePlace(): void {

@@ -70,7 +70,7 @@ function isTemporary(error: unknown): error is DlockError {
 
 /** A series of failed tries. */
 interface Outage {
-  /** The error of the last one. */
+  /** The error of the last try that the end of the wait has not cut short. */
   error: DlockError;
   readonly pauses: ReturnType<typeof growingPauses>;
   /** When to warn at the earliest, by the monotonic clock. */

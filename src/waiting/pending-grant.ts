@@ -1,4 +1,5 @@
 /** The lease that an attempt may bring, from when the attempt is sent together with others until its turn comes. */
+import { AsyncResource } from 'node:async_hooks';
 import { clock } from '../base/clock.js';
 import type { Refusal } from '../lease/attempt.js';
 import { inBackground } from '../lease/background.js';
@@ -14,8 +15,10 @@ export const stalledAfter = 250;
 /**
  * Releases the lease if it has to wait for long behind a stalled answer: it would keep others out meanwhile, and its
  * caller would get less of its ttl.
+ *
+ * The release runs in the async context in which this object was created, since that may choose the store's database.
  */
-export class PendingGrant {
+export class PendingGrant extends AsyncResource {
   readonly answer: Promise<Answer>;
   /** Set by `release`. Resolves when the attempt and its release have ended, even if they have failed. */
   releasing: Promise<void> | undefined;
@@ -27,6 +30,7 @@ export class PendingGrant {
   #timer: unknown;
 
   constructor(store: LockStore, answer: Promise<Answer>) {
+    super('dlock.Request');
     this.#store = store;
     this.answer = answer;
     answer.then(
@@ -48,7 +52,7 @@ export class PendingGrant {
     const released = this.answer.then(async (lease) => {
       if (!(lease instanceof HeldLease)) return;
       lease.startMinHold(0);
-      if (await lease.release()) this.mayHold = false;
+      if (await this.runInAsyncScope(() => lease.release())) this.mayHold = false;
     });
     this.releasing = inBackground(
       this.#store,

@@ -65,7 +65,7 @@ export class SilentReleases {
     this.#hasReleased = true;
   }
 
-  /** A release by this process causes a notification without `news`, too. That must not change the verdict. */
+  /** A notification without `news` may be for this process's own release. So it counts only if no lease has ended. */
   notified(news: News | undefined): void {
     if (news || !this.#hasReleased) this.#verdict?.end();
   }

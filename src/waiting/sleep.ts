@@ -1,6 +1,7 @@
 /** A pause that can be cut short. */
 import { onAbort } from '../base/abort.js';
 import { clock } from '../base/clock.js';
+import { TimeLimit } from '../base/time-limit.js';
 
 export class Sleep {
   /** Resolves when the sleep is over. */
@@ -44,20 +45,24 @@ export async function sleepUnlessAborted(
   for (const stopListening of listeners) stopListening?.();
 }
 
-/** Gives `work` a promise that resolves after `ms` milliseconds or on an abort. After an abort, this rejects. */
+/**
+ * Gives `work` a promise that resolves after a `TimeLimit` of `ms` milliseconds, or on an abort. After an abort, this
+ * rejects once `work` has ended.
+ */
 export async function withDeadline<T>(
   ms: number,
   signal: AbortSignal | undefined,
   work: (end: Promise<void>) => Promise<T>,
 ): Promise<T> {
-  const sleep = new Sleep(ms);
+  const sleep = new Sleep(Infinity);
+  const limit = new TimeLimit(ms, () => sleep.end());
   const stopListening = signal && onAbort(signal, () => sleep.end());
   try {
     const result = await work(sleep.over);
     signal?.throwIfAborted();
     return result;
   } finally {
-    sleep.end();
+    limit.end();
     stopListening?.();
   }
 }

@@ -87,6 +87,11 @@ export class Waiter implements Linked<Waiter> {
     this.#stopListening = signal && onAbort(signal, () => this.reject(signal.reason));
   }
 
+  /** Runs `work` in the async context of the caller, by which a store may choose its database. */
+  inContext<T>(work: () => T): T {
+    return this.#waitEnd.runInAsyncScope(work);
+  }
+
   /**
    * Makes one attempt, in the async context of the caller. Once sent, it goes on even if the caller stops waiting.
    *
@@ -104,7 +109,7 @@ export class Waiter implements Linked<Waiter> {
     const all = { ...how, onRequest, wanted: this.since, isWanted: () => !this.#isOver };
     const start = now();
     try {
-      const answer = this.#waitEnd.runInAsyncScope(attempt, null, this.#lock, options, all);
+      const answer = this.inContext(() => attempt(this.#lock, options, all));
       if (request) this.#onAttempt?.({ request, answer });
       const outcome = await answer;
       if (now() - start < options.ttl / 2) this.#wasPaused = false;

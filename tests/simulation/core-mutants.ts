@@ -47,7 +47,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a lease for a caller that has stopped waiting is not released',
     file: 'waiting/local-queue.ts',
-    text: 'if (!first.resolve(outcome)) outcome.discard();',
+    text: 'if (!first.resolve(outcome)) first.inContext(() => outcome.discard());',
     replacement: 'first.resolve(outcome);',
   },
   {

@@ -119,13 +119,13 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst keeps the grants behind a refusal',
     file: 'waiting/pending-grant.ts',
-    text: 'if (await lease.release()) this.mayHold = false;',
+    text: 'if (await this.runInAsyncScope(() => lease.release())) this.mayHold = false;',
     replacement: '',
   },
   {
     name: 'a burst ignores a refusal, and serves the callers behind it',
     file: 'waiting/in-order.ts',
-    text: "return endingOf(lease);",
+    text: 'return endingOf(lease);',
     replacement: 'continue;',
   },
 ];

@@ -151,17 +151,23 @@ describe('while the locks are tried together', () => {
     assert.deepEqual([error.lock, after], ['b', roundTrip + store.timeout + 1]);
   });
 
+  test('an answer counts that is read right after the end of the wait, as after a blocked event loop', async () => {
+    store.fates[1] = answeredAfter(500 - roundTrip);
+    await clock.passing(acquireAll(store, names, { wait: 500 }));
+    assert.equal(store.attempts.filter((name) => name === 'b').length, 1);
+  });
+
   test('a request that hangs is made once more when the wait is over', async () => {
     store.fates[1] = () => never;
     const start = clock.monotonic();
     await clock.passing(acquireAll(store, names, { wait: 500 }));
-    assert.equal(clock.monotonic() - start, 500 + 4 * roundTrip);
+    assert.equal(clock.monotonic() - start, 501 + 4 * roundTrip);
   });
 
   test('a request that is sent after the end of the wait is not repeated if it hangs', async () => {
     store.fates.b = () => never;
     const { after } = await failure(acquireAll(store, names, { wait: 500 }));
-    assert.equal(after, 500 + store.timeout + 1);
+    assert.equal(after, 501 + store.timeout + 1);
   });
 
   test('prompt answers count, even if the wait ends before them', async () => {
@@ -258,7 +264,7 @@ for (const [sender, wanted] of [
       store.release = () => never;
       const { error, after } = await failure(call());
       assert.ok(error instanceof StoreError);
-      assert.ok(after <= 501 + roundTrip + store.timeout, `${after}`);
+      assert.ok(after <= 501 + roundTrip + store.timeout + 1, `${after}`);
     });
 
     test('an abort ends the wait for its answer', async () => {

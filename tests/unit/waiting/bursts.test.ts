@@ -158,6 +158,29 @@ describe('how many callers ask together', () => {
     await all(upTo(5).map((index) => context.run(index, () => acquire(store, 'x', reading))));
     assert.deepEqual([store.rounds, seen], [[1, 4], upTo(5)]);
   });
+
+  test('a lease that no caller receives is released in the async context of its attempt', async (t) => {
+    const context = new AsyncLocalStorage<number>();
+    const seen: unknown[] = [];
+    const release = store.release.bind(store);
+    t.mock.method(store, 'release', (...request: Parameters<typeof release>) => {
+      seen.push(context.getStore());
+      return release(...request);
+    });
+    // The refusal ends the burst. The two callers behind it give their leases back, and ask again.
+    store.fates[2] = refused;
+    await all(upTo(5).map((index) => context.run(index, () => acquire(store, 'x', reading))));
+    assert.deepEqual(seen, [3, 4]);
+  });
+
+  test('a caller whose own lease fills the lock is not told that it is held', async () => {
+    // The last answer has come, but waits behind the one before it. Both requests have been granted.
+    store.fates[3] = answeredAfter(200);
+    const calls = callers(5, (index) => ({ limit: 5, wait: index === 4 ? 100 : 1_000 }));
+    const results = await outcomes(calls);
+    assert.ok(results[4] instanceof StoreError, `${results[4]}`);
+    await assertNoOtherHolder(results);
+  });
 });
 
 describe('readers and writers', () => {
