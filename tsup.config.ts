@@ -45,8 +45,8 @@ const withShared: Plugin = {
 /** The files with Lua scripts. A user's minifier leaves the text of a script as it is. */
 const withLua = /\/redis\/(scripts|lua-fragments)\.ts$/;
 
-/** Indentation, and the spaces beside commas and some operators. No string in the scripts has these. */
-const optionalSpaces = /^ +|(?<=,) | ([=~<>]?=|[<>+*]) /gm;
+/** Matches indentation, and the spaces beside commas and some operators. The groups are what stays: strings, operators. */
+const optionalSpaces = /('.*?')|^ +|(?<=,) | ([=~<>]?=|\.\.|[<>+*/-]) /gm;
 
 /**
  * Drops doc comments, which the declarations have, and the optional spaces of Lua scripts. The bundler would keep the
@@ -58,7 +58,7 @@ const compacted: Plugin = {
     onLoad({ filter: /\/src\/.*\.ts$/, namespace: 'file' }, ({ path }) => {
       const code = readFileSync(path, 'utf8').replace(/^ *\/\*\*.*?\*\/\n/gms, '');
       return {
-        contents: withLua.test(path) ? code.replace(optionalSpaces, '$1') : code,
+        contents: withLua.test(path) ? code.replace(optionalSpaces, '$1$2') : code,
         loader: 'ts',
       };
     });

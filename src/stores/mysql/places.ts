@@ -128,7 +128,7 @@ WHERE id BETWEEN UNHEX(?) AND UNHEX(?) AND id <> UNHEX(?) AND ${isDead} LIMIT ${
 }
 
 /**
- * Removes places. Each place other than the token's own must still be dead: its process may have renewed it meanwhile.
+ * Removes places. Each place other than the token's own must still be dead: an expired one may have been renewed since.
  *
  * @param since as for {@link deadPlaces}.
  */

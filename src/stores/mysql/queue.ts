@@ -236,7 +236,8 @@ export class Queue {
   #granted(request: HashedRequest, fence: number, places: string[], deadBefore?: number): Attempt {
     const place = placeOf(request);
     this.#places.delete(place);
-    if (places.length > 0 || deadBefore) this.#removeLater(place, request, places, deadBefore);
+    const hasWork = places.length > 0 || deadBefore !== undefined;
+    if (hasWork) this.#removeLater(place, request, places, deadBefore);
     return { granted: true, fence };
   }
 

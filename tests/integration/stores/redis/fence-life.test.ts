@@ -4,6 +4,8 @@ import { after, test } from 'node:test';
 import { once } from 'dlock-js';
 import { RedisStore } from 'dlock-js/redis';
 import { createClient } from 'redis';
+import { useClock } from '../../../../src/base/clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { documentedRights } from '../../../support/rights.js';
 import { startRedis } from '../../../support/servers.js';
 
@@ -107,4 +109,15 @@ test('through a command function, an extension and the request for its fence sha
   assert.equal(await byFunction.extend('apart', 'a', 20 * minute, 1), true);
   assert.deepEqual(events, ['sent', 'sent', 'answered', 'answered']);
   assert.equal(await minutesOf('apart'), 30);
+  assert.ok((await admin.pTTL('dlock:apart')) <= 20 * minute, 'only the fence stays longer');
+});
+
+test('a request for the fence that hangs does not delay the news of a loss', async (t) => {
+  const hanging = new RedisStore((command, args) =>
+    args[1] === '1' ? new Promise(() => {}) : client.sendCommand([command, ...args]),
+  );
+  // No time passes, so the wait for that request would never end.
+  new FakeClock().install();
+  t.after(() => useClock());
+  assert.equal(await hanging.extend('never held', 'a', minute, 1), false);
 });
