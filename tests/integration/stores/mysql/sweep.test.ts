@@ -47,3 +47,25 @@ test('mysql: the first in the queue keeps an expired place that is renewed after
     WHERE holder IN (UNHEX(SHA2('late', 256)), UNHEX(SHA2('dead', 256)))`);
   assert.deepEqual(rows, [{ isLate: 1 }]);
 });
+
+test('mysql: the removal of dead places keeps the row of a released lock, and with it the last fence', async () => {
+  await using database = await openDatabase();
+  const { pool } = database;
+  const store = new MysqlStore(pool);
+  await store.acquire('import', 'holder', 60_000);
+  await store.acquire('import', 'dead', 60_000, 60_000);
+  await pool.query(`UPDATE dlock_locks SET ends = 1 WHERE holder = UNHEX(SHA2('dead', 256))`);
+  const releases: boolean[] = [];
+  const first = new MysqlStore(async (text, values) => {
+    const isSearch = text.includes('HEX(id) AS id') && text.includes('BETWEEN');
+    if (isSearch) releases.push(await store.release('import', 'holder'));
+    return pool.query(text, values);
+  });
+  await first.acquire('import', 'first', 60_000, 60_000);
+  await first.settled();
+  await store.settled();
+  const [rows] = await pool.query(
+    `SELECT 1 FROM dlock_locks WHERE id = UNHEX(SHA2('import', 256))`,
+  );
+  assert.deepEqual([releases, (rows as unknown[]).length], [[true], 1]);
+});

@@ -51,6 +51,15 @@ test('a sweep keeps an old row while a process watches the lock', async () => {
   assert.deepEqual(await sweep(pool), ['watched']);
 });
 
+test('a sweep keeps the row of a lock that was used today, and with it the last fence', async () => {
+  await using database = await openSchema();
+  const { pool } = database;
+  await pool.query(schema());
+  await addStale(pool, 'of today');
+  await pool.query(`UPDATE dlock_locks SET ends = now() - interval '23 hours'`);
+  assert.deepEqual(await sweep(pool), ['of today']);
+});
+
 test('a sweep passes over a stale row that a transaction is granting, and does not wait for it', async () => {
   await using database = await openSchema();
   const { pool } = database;
