@@ -194,6 +194,23 @@ test('sweep: stops after a thousand locks, unless it finds unused ones', async (
   assert.deepEqual(await readdir(directory), []);
 });
 
+test('sweep: processes that end after one batch delete all unused locks in time, among many in use', async () => {
+  const directory = join(root, 'short-lived');
+  const inUse = 150;
+  for (let index = 0; index < 200; index++) {
+    const end = index % 4 === 0 ? 1_000 : Date.now();
+    await mkdir(join(directory, `lock-${index}`), { recursive: true });
+    await writeFile(join(directory, `lock-${index}`, `7,7,${end},`), '');
+  }
+  const exit = () => assert.fail('the process ends');
+  // In a fixed order, each batch would soon check the same locks in use. In a random one, the chance that a hundred
+  // batches miss a lock is below 1e-14.
+  for (let batches = 0; (await readdir(directory)).length > inUse; batches++) {
+    assert.ok(batches < 100, 'a hundred batches have left unused locks');
+    await assert.rejects(sweep(directory, exit), /the process ends/);
+  }
+});
+
 test('sweep: settled waits for the first batch, and for no other', async (t) => {
   const directory = join(root, 'settled');
   for (let index = 0; index < 100; index++) {
@@ -254,7 +271,8 @@ for (let nth = 0; nth < sweepCalls; nth++) {
     const directory = await oldDirectory(`stopped-${nth}`);
     await using worker = await stopBefore(nth, 'sweep', directory);
     const store = new FileStore(directory);
-    assert.ok((await store.acquire('import', 'a', minute)).granted);
+    // A shared lock has a record beside its state, and the sweep must keep both.
+    assert.ok((await store.acquireShared('import', 'a', minute, 2)).granted);
     await worker.goOn();
     assert.equal((await store.acquire('import', 'b', minute)).granted, false);
     assert.equal(await store.release('import', 'a'), true);
