@@ -155,6 +155,20 @@ test('file: a file in the place of the directory is an error, not "held"', async
   await assert.rejects(tryAcquire(store, 'import'), StoreError);
 });
 
+test('file: a ttl with a fraction of a millisecond gives a lease like any other', async () => {
+  const store = new FileStore(join(root, 'fraction'));
+  assert.equal((await store.acquire('import', 'a', 60_000.5)).granted, true);
+  assert.equal(await store.extend('import', 'a', 60_000.5), true);
+  assert.equal(await store.release('import', 'a'), true);
+});
+
+test('file: a token that would not fit into the name of a state is rejected', async () => {
+  const store = new FileStore(join(root, 'tokens'));
+  for (const token of ['@1-record', 'a,b', 'a/b']) {
+    await assert.rejects(store.acquire('import', token, 60_000), TypeError, token);
+  }
+});
+
 test('file: invalid arguments are rejected', () => {
   assert.throws(() => new FileStore(''), TypeError);
   assert.throws(() => new FileStore(undefined as never), TypeError);
