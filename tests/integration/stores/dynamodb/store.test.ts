@@ -61,6 +61,12 @@ describe('dynamodb', { concurrency: 4 }, () => {
     assert.equal(Number(Item?.expires?.N), Math.ceil(end / 1_000) + 86_400);
   });
 
+  test('an answer without the time of the service is an error', async (t) => {
+    const own = connect();
+    t.mock.method(own, 'getItem', async () => ({ $metadata: {} }));
+    await assert.rejects(new DynamoStore(own).acquire('timeless', thief, 60_000), /no Date header/);
+  });
+
   test('a repeated write is refused if another process has taken the lock meanwhile', async () => {
     let writes = 0;
     await using proxy = await startProxy(server.port, (link) => {
