@@ -1,0 +1,232 @@
+/** EtcdStore and `--break`, if a lock changes between two of their requests, or a request arrives late. */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { after, afterEach, beforeEach, mock, test } from 'node:test';
+import { EtcdStore } from 'dlock-js/etcd';
+import type { Json } from '../../../../src/stores/etcd/answers.js';
+import { Gateway } from '../../../../src/stores/etcd/gateway.js';
+import { inspectEtcd } from '../../../../src/stores/etcd/inspect.js';
+import { idOf, reservationFor } from '../../../../src/stores/etcd/keys.js';
+import { brokenToken } from '../../../../src/stores/shared/inspect.js';
+import { takeWhenFree, thief } from '../../../../src/testing/fixture.js';
+import { ask, encode, keysUnder } from '../../../support/etcd-talk.js';
+import { sharedEtcd } from '../../../support/servers.js';
+
+const url = await sharedEtcd();
+// The store itself does not keep the process alive.
+const alive = setInterval(() => {}, 60_000);
+after(() => clearInterval(alive));
+
+const minute = 60_000;
+const [holder, waiter] = ['a'.repeat(32), 'b'.repeat(32)];
+const options = { timeout: minute };
+
+let lock: string;
+let store: EtcdStore;
+let other: EtcdStore;
+
+interface Trap {
+  readonly matches: (path: string, body: Json) => boolean;
+  readonly instead: (send: () => Promise<Json>) => Promise<Json>;
+}
+const traps = new Set<Trap>();
+
+const { call } = Gateway.prototype;
+mock.method(Gateway.prototype, 'call', function (this: Gateway, ...args: Parameters<typeof call>) {
+  const send = () => call.apply(this, args);
+  const trap = [...traps].find(({ matches }) => matches(args[0], args[1]));
+  return trap && traps.delete(trap) ? trap.instead(send) : send();
+});
+
+beforeEach(() => {
+  lock = randomUUID();
+  traps.clear();
+  [store, other] = [new EtcdStore(url, options), new EtcdStore(url, options)];
+});
+afterEach(async () => {
+  await Promise.all([store.settled(), other.settled()]);
+  assert.equal(traps.size, 0, 'each request that the test has waited for was sent');
+});
+
+/** Lets `instead` answer the next request that matches. */
+function intercept(matches: Trap['matches'], instead: Trap['instead']): void {
+  traps.add({ matches, instead });
+}
+
+/** Runs `meanwhile` before the next request that matches is sent. */
+function before(matches: Trap['matches'], meanwhile: () => Promise<unknown>): void {
+  intercept(matches, (send) => meanwhile().then(send));
+}
+
+const to = (wanted: string) => (path: string) => path === wanted;
+const isWrite = (_: string, { success }: Json) =>
+  /request_(put|delete)/.test(JSON.stringify(success));
+
+function secondWrite(): Trap['matches'] {
+  let writes = 0;
+  return (path, body) => isWrite(path, body) && ++writes === 2;
+}
+
+const stored = async () => (await keysUnder(url, `dlock:${lock}`))[0];
+
+/** The length of the etcd lease with which the lock expires. */
+async function seconds(): Promise<number> {
+  return Number((await ask(url, 'lease/timetolive', { ID: (await stored())?.lease })).grantedTTL);
+}
+
+/** The reservation has no lease, so its key stays however slow the machine is. */
+function reserveForWaiter(): Promise<unknown> {
+  const value = encode(reservationFor(idOf(waiter)));
+  return ask(url, 'kv/put', { key: encode(`dlock:${lock}`), value });
+}
+
+const usesOfReservation = {
+  'an attempt': async () => (await store.acquire(lock, waiter, minute)).granted,
+  'a release': () => store.release(lock, waiter),
+};
+for (const [what, request] of Object.entries(usesOfReservation)) {
+  test(`etcd: ${what} that has read its reservation spares a holder that has overtaken it since`, async () => {
+    await reserveForWaiter();
+    before(secondWrite(), () => takeWhenFree(other, lock, thief));
+    assert.equal(await request(), false);
+    assert.equal((await stored())?.value, thief);
+  });
+}
+
+test('etcd: a store that has overtaken one reservation respects the next', async () => {
+  await reserveForWaiter();
+  await takeWhenFree(store, lock, thief);
+  await reserveForWaiter();
+  assert.equal((await store.acquire(lock, thief, minute)).granted, false);
+});
+
+test('etcd: a token that looks like a reservation is rejected', async () => {
+  await reserveForWaiter();
+  const token = reservationFor(idOf(waiter));
+  await assert.rejects(store.acquire(lock, token, minute), TypeError);
+  await assert.rejects(store.extend(lock, token, minute), TypeError);
+  await assert.rejects(store.release(lock, token), TypeError);
+});
+
+test('etcd: a repeated attempt gets the same fence, although other locks have changed since', async () => {
+  const first = await store.acquire(lock, holder, minute);
+  await other.acquire(`other ${lock}`, thief, minute);
+  assert.deepEqual(await store.acquire(lock, holder, minute), first);
+});
+
+test('etcd: a release to an heir changes nothing if the lock has gone to another holder', async () => {
+  await other.acquire(lock, thief, minute);
+  assert.equal(await store.release(lock, holder, waiter), false);
+  assert.equal((await stored())?.value, thief);
+});
+
+test('etcd: a release does not reserve the lock for a waiter that has just left', async () => {
+  await store.acquire(lock, holder, minute);
+  await using _watch = await other.watch(lock, () => {});
+  await other.acquire(lock, waiter, minute, minute);
+  before(secondWrite(), () => other.release(lock, waiter));
+  assert.equal(await store.release(lock, holder), true);
+  assert.equal(await stored(), undefined);
+});
+
+test('etcd: a waiter gets a lock that is released just before it joins the queue', async () => {
+  await other.acquire(lock, holder, minute);
+  await using _watch = await store.watch(lock, () => {});
+  before(isWrite, () => other.release(lock, holder));
+  assert.equal((await store.acquire(lock, waiter, minute, minute)).granted, true);
+});
+
+test('etcd: the late revocation of a released lease spares the next grant, even to the same token', async () => {
+  await store.acquire(lock, holder, minute);
+  let releasing: Promise<unknown> | undefined;
+  before(to('lease/revoke'), async () => {
+    await releasing;
+    await store.acquire(lock, holder, minute);
+  });
+  releasing = store.release(lock, holder);
+  await releasing;
+  await store.settled();
+  assert.equal((await stored())?.value, holder);
+});
+
+test('etcd: an extension fails if its lease expires after the read, and another holder takes the lock', async () => {
+  await store.acquire(lock, holder, minute);
+  before(to('lease/keepalive'), async () => {
+    await ask(url, 'lease/revoke', { ID: (await stored())?.lease });
+    await other.acquire(lock, thief, minute);
+  });
+  assert.equal(await store.extend(lock, holder, minute), false);
+});
+
+test('etcd: an extension is rounded up to whole seconds', async () => {
+  await store.acquire(lock, holder, minute);
+  await store.extend(lock, holder, minute + 1);
+  assert.equal(await seconds(), 61);
+});
+
+/** Lets an extension to 10 seconds fail. Its write reaches the server when the returned function is called. */
+async function failToShorten(): Promise<() => Promise<unknown>> {
+  const late = new Promise<() => Promise<Json>>((resolve) => {
+    intercept(isWrite, async (send) => {
+      resolve(send);
+      throw new Error('no answer');
+    });
+  });
+  await assert.rejects(store.extend(lock, holder, 10_000), /no answer/);
+  return late;
+}
+
+test('etcd: an extension that has failed cannot shorten the lease after the next one', async () => {
+  await store.acquire(lock, holder, minute);
+  const arrive = await failToShorten();
+  assert.equal(await store.extend(lock, holder, minute), true);
+  await arrive();
+  assert.equal(await seconds(), 60);
+});
+
+test('etcd: an extension that has failed cannot shorten the lease, even if an earlier one is answered after it', async () => {
+  await store.acquire(lock, holder, 2 * minute);
+  let arrive: (() => Promise<unknown>) | undefined;
+  intercept(isWrite, (send) => send().finally(async () => (arrive = await failToShorten())));
+  for (const _ of ['earlier', 'next']) assert.equal(await store.extend(lock, holder, minute), true);
+  await arrive?.();
+  assert.equal(await seconds(), 60);
+});
+
+for (const [whom, heir] of Object.entries({ 'an heir': waiter, 'the first waiter': undefined })) {
+  test(`etcd: a release to ${whom} ends the lease although that of the reservation has expired`, async () => {
+    await store.acquire(lock, holder, minute);
+    await using _watch = await other.watch(lock, () => {});
+    await other.acquire(lock, waiter, minute, minute);
+    intercept(to('lease/grant'), async (send) => {
+      const answer = await send();
+      await ask(url, 'lease/revoke', { ID: answer.ID });
+      return answer;
+    });
+    assert.equal(await store.release(lock, holder, heir), true);
+    assert.notEqual((await stored())?.value, holder);
+  });
+}
+
+const wrongAnswers = [
+  ['a shorter lease than it has asked for', 'lease/grant', 2 * minute, { TTL: '60' }],
+  ['the renewal of another lease', 'lease/keepalive', minute, { result: { ID: '1', TTL: '60' } }],
+] as const;
+for (const [what, path, ttl, wrong] of wrongAnswers) {
+  test(`etcd: an extension fails if it gets ${what}`, async () => {
+    await store.acquire(lock, holder, minute);
+    intercept(to(path), async (send) => ({ ...(await send()), ...wrong }));
+    await assert.rejects(store.extend(lock, holder, ttl), /unexpected answer/);
+  });
+}
+
+test('etcd: --break changes nothing if the lock has gone to another holder', async () => {
+  const inspector = inspectEtcd([url], options);
+  await store.acquire(lock, holder, minute);
+  const [seen] = (await inspector.read(lock)).holders;
+  assert.ok(seen);
+  await store.release(lock, holder);
+  await store.acquire(lock, thief, minute);
+  assert.equal(await inspector.replace(lock, seen, brokenToken), false);
+  assert.equal((await stored())?.value, thief);
+});
