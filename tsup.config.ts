@@ -45,8 +45,11 @@ const withShared: Plugin = {
 /** The files with Lua scripts. A user's minifier leaves the text of a script as it is. */
 const withLua = /\/redis\/(scripts|lua-fragments)\.ts$/;
 
-/** Matches indentation, and the spaces beside commas and some operators. The groups are what stays: strings, operators. */
-const optionalSpaces = /('.*?')|^ +|(?<=,) | ([=~<>]?=|\.\.|[<>+*/-]) /gm;
+/**
+ * Matches indentation, and the spaces beside commas and some operators. The groups are what stays: a string in single
+ * quotes, or the operator. A space before a minus stays, too, since `--` would begin a comment.
+ */
+const optionalSpaces = /('.*?')|^ +|(?<=,) | ([=~<>]?=|\.\.|[<>+*/-]) (?!-)/gm;
 
 /**
  * Drops doc comments, which the declarations have, and the optional spaces of Lua scripts. The bundler would keep the

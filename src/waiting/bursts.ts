@@ -27,8 +27,11 @@ export class Bursts {
   #lingering = 0;
   /** When the store last granted a shared lease. */
   grantedAt: Moment = -Infinity;
-  /** The callers of the burst in flight. */
-  callers: readonly Waiter[] = [];
+  /**
+   * During a burst, how many of this process's leases are known to have reached a caller. The others may go unused.
+   * Infinity at all other times.
+   */
+  received = Infinity;
 
   constructor(store: LockStore) {
     this.#store = store;
@@ -68,7 +71,7 @@ export class Bursts {
       if (callers.length >= most) break;
       callers.push(next);
     }
-    return callers.length > 1 ? this.#serve(callers) : undefined;
+    return callers.length > 1 ? this.#serve(callers, leases) : undefined;
   }
 
   /**
@@ -81,8 +84,8 @@ export class Bursts {
     return this.#isUnbroken ? this.#streak + 1 : Math.floor(this.#streak / grantsPerAttempt);
   }
 
-  async #serve(callers: readonly Waiter[]): Promise<Ending> {
-    this.callers = callers;
+  async #serve(callers: readonly Waiter[], leases: number): Promise<Ending> {
+    this.received = leases;
     const grants = callers.map((caller) =>
       caller.inContext(() => new PendingGrant(this.#store, caller.attempt({}))),
     );
@@ -91,9 +94,12 @@ export class Bursts {
       this.granted();
       // A rate limit counts starts, and this caller may have waited for the answer to an earlier one.
       lease.startMinHold(caller.options.minHold);
-      return caller.resolve(lease);
+      const isReceived = caller.resolve(lease);
+      if (isReceived) this.received += 1;
+      return isReceived;
+    }).finally(() => {
+      this.received = Infinity;
     });
-    this.callers = [];
     if (ending !== 'granted') this.endStreak();
     this.#wasLate ||= ending === 'late';
     return ending;

@@ -106,12 +106,11 @@ export class LocalQueue implements Successors, WaiterEvents {
   }
 
   timedOut(waiter: Waiter): void {
-    const { limit } = waiter.options;
     // Say "held" only if the lock is known to have been held. If leases of this process keep out the first caller, they
-    // also keep out the callers behind it. But they do not keep out a caller of a burst: one of them may be its own.
+    // also keep out the callers behind it. A lease that no caller has received does not count: it may be the waiter's own.
     const { first = waiter } = this.#waiters;
-    const isKeptOut =
-      this.#isFull(Math.min(limit, first.options.limit)) && !this.#bursts.callers.includes(waiter);
+    const limit = Math.min(waiter.options.limit, first.options.limit);
+    const isKeptOut = this.#isFull(limit) && this.#bursts.received >= limit;
     if (this.wasHeldSince(waiter.since) || isKeptOut) waiter.resolve(null);
     else if (!waiter.prolong()) {
       const cause = whyUnserved(this.#lock.store, waiter, this.#bursts.grantedAt, this.#request);

@@ -71,7 +71,7 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'any lease of the process counts as "held", whatever the limit',
     file: 'waiting/local-queue.ts',
-    text: 'this.#isFull(Math.min(limit, first.options.limit))',
+    text: 'this.#isFull(limit) && this.#bursts.received >= limit',
     replacement: 'this.#local.leases.length > 0',
   },
   {

@@ -173,13 +173,38 @@ describe('how many callers ask together', () => {
     assert.deepEqual(seen, [3, 4]);
   });
 
-  test('a caller whose own lease fills the lock is not told that it is held', async () => {
-    // The last answer has come, but waits behind the one before it. Both requests have been granted.
-    store.fates[3] = answeredAfter(200);
-    const calls = callers(5, (index) => ({ limit: 5, wait: index === 4 ? 100 : 1_000 }));
+  test('the lease of a caller that has left is released in its async context', async (t) => {
+    const context = new AsyncLocalStorage<number>();
+    const release = t.mock.method(store, 'release', async () => context.getStore() === 7);
+    const controller = new AbortController();
+    const call = context.run(7, () => acquire(store, 'x', { signal: controller.signal }));
+    void pause(1).then(() => controller.abort());
+    await outcomes([call]);
+    await clock.passing(settled(store, { wait: 60_000 }));
+    assert.deepEqual(await Promise.all(release.mock.calls.map(({ result }) => result)), [true]);
+  });
+});
+
+describe('if a wait ends while a burst is being served', () => {
+  /** Seven callers ask in rounds of 1, 2 and 4. The fourth caller's work blocks the event loop. */
+  async function outcomeOf(impatient: number, options: AcquireOptions = {}): Promise<unknown> {
+    const calls = callers(8, (index) =>
+      index === impatient ? { limit: 7, wait: 100, ...options } : { limit: 7, wait: 1_000 },
+    );
+    void calls[3]?.then(() => clock.block(200));
     const results = await outcomes(calls);
-    assert.ok(results[4] instanceof StoreError, `${results[4]}`);
     await assertNoOtherHolder(results);
+    return results[impatient];
+  }
+
+  for (const [who, index] of Object.entries({ 'of the burst': 6, 'behind the burst': 7 })) {
+    test(`leases that no caller has received do not make the lock "held" for a caller ${who}`, async () => {
+      assert.ok(!((await outcomeOf(index)) instanceof AcquireTimeoutError));
+    });
+  }
+
+  test('the leases that callers have received make the lock "held" for a writer', async () => {
+    assert.ok((await outcomeOf(7, { limit: 1 })) instanceof AcquireTimeoutError);
   });
 });
 

@@ -1,15 +1,14 @@
 /** The conditions of `--break`. The races of the store's own compare-and-swap are in `fairness.test.ts`. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { openStore } from 'dlock-js/open';
 import { MemcacheClient } from 'memcache-client';
 import { inspectMemcached } from '../../../../src/stores/memcache/inspect.js';
 import { startMemcached } from '../../../support/servers.js';
-import { testBreaking } from '../shared/safety-cases.js';
+import { open, testBreaking } from '../shared/safety-cases.js';
 
 // An inspector keeps its connection until the server ends it, so this file needs a server of its own.
 const server = await startMemcached();
-const store = await openStore(`memcache://${server.address}`);
+const store = await open(`memcache://${server.address}`);
 after(async () => {
   await store.close();
   await server.stop();

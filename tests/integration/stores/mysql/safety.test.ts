@@ -2,12 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { MysqlStore } from 'dlock-js/mysql';
-import { openStore } from 'dlock-js/open';
 import { openDatabase } from '../../../support/mysql.js';
-import { testBreaking, testFences } from '../shared/safety-cases.js';
+import { open, testBreaking, testFences } from '../shared/safety-cases.js';
 
 const database = await openDatabase();
-const store = await openStore(database.url);
+const store = await open(database.url);
 after(async () => {
   await store.close();
   await database[Symbol.asyncDispose]();

@@ -91,8 +91,8 @@ for (const [shape, changes] of Object.entries(shapes)) {
     for (let index = 0; index < 50; index++)
       await send(join(statements, { ...request, holder: sha256(`waiter ${index}`) }, 0, 1));
     assert.equal(viewOf(await sendNarrow(readQueue(statements, request, 0))).expired, 50);
-    const dead = valuesOf(await sendNarrow(deadPlaces(statements, request)));
-    const [{ affectedRows }] = await sendNarrow(removePlaces(statements, dead));
+    const dead = valuesOf(await sendNarrow(deadPlaces(statements, request, 0)));
+    const [{ affectedRows }] = await sendNarrow(removePlaces(statements, request, dead, 0));
     assert.equal(affectedRows, 50);
   });
 }

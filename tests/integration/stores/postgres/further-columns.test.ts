@@ -37,7 +37,10 @@ test('further columns: the server accepts every statement', async () => {
 testQueue({ name: 'further columns', create, watches: false, follows: 'all' });
 
 test('further columns: the command reads and breaks locks', async () => {
-  const inspector = inspectPostgres({ use: (work) => work(pool) } as never, 'dlock:');
+  const inspector = inspectPostgres(
+    { use: (work: (client: unknown) => unknown) => work(pool) } as never,
+    'dlock:',
+  );
   for (const limit of [1, 2]) {
     const name = `broken ${limit}`;
     await store.acquireShared(name, 'a', 60_000, limit);

@@ -1,14 +1,13 @@
 /** Conditions of the statements that only rare states reach. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { openStore } from 'dlock-js/open';
 import { PostgresStore } from 'dlock-js/postgres';
 import { openSchema } from '../../../support/servers/postgres.js';
-import { testBreaking, testFences, testSharing } from '../shared/safety-cases.js';
+import { open, testBreaking, testFences, testSharing } from '../shared/safety-cases.js';
 
 const database = await openSchema();
 const { pool } = database;
-const store = await openStore(database.url.replace('+', '%20'));
+const store = await open(database.url.replace('+', '%20'));
 after(async () => {
   await store.close();
   await database[Symbol.asyncDispose]();

@@ -112,7 +112,9 @@ test('through a command function, an extension and the request for its fence sha
   assert.ok((await admin.pTTL('dlock:apart')) <= 20 * minute, 'only the fence stays longer');
 });
 
-test('a request for the fence that hangs does not delay the news of a loss', async (t) => {
+test('a request for the fence that hangs does not delay the news of a loss', {
+  timeout: 30_000,
+}, async (t) => {
   const hanging = new RedisStore((command, args) =>
     args[1] === '1' ? new Promise(() => {}) : client.sendCommand([command, ...args]),
   );

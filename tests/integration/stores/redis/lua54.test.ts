@@ -18,7 +18,14 @@ const evaluate: RedisClient['eval'] = (script, { keys, arguments: args }) =>
   lua.evaluate(script, keys, args);
 const evalSha = () => Promise.reject(new Error('NOSCRIPT No matching script'));
 const duplicate = () => client.duplicate();
-const inLua54 = { eval: evaluate, evalSha, duplicate, EVAL: evaluate, connect() {}, isReady: true };
+const inLua54 = {
+  eval: evaluate,
+  evalSha,
+  duplicate,
+  EVAL: evaluate,
+  connect: evalSha,
+  isReady: true,
+};
 const create = () => new RedisStore(inLua54);
 const store = create();
 

@@ -2,14 +2,13 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
-import { openStore } from 'dlock-js/open';
 import { createClient } from 'redis';
 import { inspectRedis } from '../../../../src/stores/redis/inspect.js';
 import { sharedRedis } from '../../../support/servers.js';
-import { testBreaking, testFences, testSharing } from '../shared/safety-cases.js';
+import { open, testBreaking, testFences, testSharing } from '../shared/safety-cases.js';
 
 const url = await sharedRedis();
-const store = await openStore(url);
+const store = await open(url);
 const client = await createClient({ url }).connect();
 after(() => Promise.all([store.close(), client.close()]));
 

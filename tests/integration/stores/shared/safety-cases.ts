@@ -3,14 +3,18 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import type { Attempt, LockStore } from 'dlock-js';
+import { openStore } from 'dlock-js/open';
 import { inspectorOf } from '../../../../src/cli/inspect/inspector.js';
 import type { ManagedStore } from '../../../../src/open/managed-store.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 
-type Store = Required<LockStore>;
+type Store = ManagedStore & Required<LockStore>;
 
 const minute = 60_000;
 const hourInMicroseconds = 3_600_000_000;
+
+/** Opens a store for these cases. They check whether it has `acquireShared`. */
+export const open = (url: string) => openStore(url) as Promise<Store>;
 
 function fenceOf(attempt: Attempt): number {
   assert.ok(attempt.granted && attempt.fence, JSON.stringify(attempt));
@@ -169,7 +173,7 @@ export function testBreaking(store: Store): void {
 
     async function readHolder() {
       const name = randomUUID();
-      const inspector = await inspectorOf(store as ManagedStore);
+      const inspector = await inspectorOf(store);
       await take(name, one);
       const [holder] = (await inspector.read(name)).holders;
       assert.ok(holder);
