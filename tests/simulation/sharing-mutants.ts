@@ -101,8 +101,8 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst keeps a lease whose caller has left',
     file: 'waiting/bursts.ts',
-    text: 'return caller.resolve(lease);',
-    replacement: 'return caller.resolve(lease) || true;',
+    text: 'return isReceived;',
+    replacement: 'return true;',
   },
   {
     name: 'a burst serves its last caller first',

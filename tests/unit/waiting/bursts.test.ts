@@ -186,12 +186,20 @@ describe('how many callers ask together', () => {
 });
 
 describe('if a wait ends while a burst is being served', () => {
-  /** Seven callers ask in rounds of 1, 2 and 4. The fourth caller's work blocks the event loop. */
-  async function outcomeOf(impatient: number, options: AcquireOptions = {}): Promise<unknown> {
-    const calls = callers(8, (index) =>
-      index === impatient ? { limit: 7, wait: 100, ...options } : { limit: 7, wait: 1_000 },
-    );
-    void calls[3]?.then(() => clock.block(200));
+  /**
+   * Seven callers ask in rounds of 1, 2 and 4, and an eighth waits behind them. The fourth caller's work blocks the
+   * event loop, and the sixth leaves meanwhile. So one of the seven leases reaches nobody.
+   */
+  async function outcomeOf(impatient: number): Promise<unknown> {
+    const leaving = new AbortController();
+    const calls = callers(8, (index) => {
+      if (index === impatient) return { limit: 7, wait: 100 };
+      return { limit: 7, wait: 1_000, signal: index === 5 ? leaving.signal : undefined };
+    });
+    void calls[3]?.then(() => {
+      clock.block(200);
+      leaving.abort();
+    });
     const results = await outcomes(calls);
     await assertNoOtherHolder(results);
     return results[impatient];
@@ -199,12 +207,25 @@ describe('if a wait ends while a burst is being served', () => {
 
   for (const [who, index] of Object.entries({ 'of the burst': 6, 'behind the burst': 7 })) {
     test(`leases that no caller has received do not make the lock "held" for a caller ${who}`, async () => {
-      assert.ok(!((await outcomeOf(index)) instanceof AcquireTimeoutError));
+      assert.equal((await outcomeOf(index)) instanceof AcquireTimeoutError, false);
     });
   }
 
-  test('the leases that callers have received make the lock "held" for a writer', async () => {
-    assert.ok((await outcomeOf(7, { limit: 1 })) instanceof AcquireTimeoutError);
+  for (const limit of [1, 5]) {
+    test(`five received leases make the lock "held" for a caller with the limit ${limit}`, async () => {
+      const calls = callers(8, (index) => (index === 7 ? { limit, wait: 100 } : { limit: 7 }));
+      store.fates[5] = answeredAfter(200);
+      const results = await outcomes(calls);
+      assert.equal(results[7] instanceof AcquireTimeoutError, true);
+      await assertNoOtherHolder(results);
+    });
+  }
+
+  test('after the burst, its leases make the lock "held" for a later caller', async () => {
+    // The fourth caller asks alone, after a burst of two.
+    const results = await outcomes(callers(5, { limit: 4, wait: 100 }));
+    assert.equal(results[4] instanceof AcquireTimeoutError, true);
+    await assertNoOtherHolder(results);
   });
 });
 

@@ -8,7 +8,9 @@ import { inspectorOf } from '../../../../src/cli/inspect/inspector.js';
 import type { ManagedStore } from '../../../../src/open/managed-store.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 
-type Store = ManagedStore & Required<LockStore>;
+type Store = ManagedStore & {
+  [Method in 'acquireShared' | 'record']: NonNullable<LockStore[Method]>;
+};
 
 const minute = 60_000;
 const hourInMicroseconds = 3_600_000_000;
@@ -43,7 +45,7 @@ function handOvers(store: Store): Record<string, (name: string) => Promise<Attem
     await store.release(name, 'a');
     return store.acquireShared(name, 'b', minute, 2);
   };
-  return store.acquireShared ? { ...all, 'a shared lease': share } : all;
+  return store.acquireShared !== undefined ? { ...all, 'a shared lease': share } : all;
 }
 
 /** @param setFence overwrites the last fence of a lock on the server. */
