@@ -114,6 +114,8 @@ for (const kind of ['plain', 'TLS', 'three connections'] as const) {
       ]) {
         xsend.resetCalls();
         await step();
+        // The store does not await the write of the owner. Until its reply, the application would avoid that connection.
+        await Promise.allSettled(xsend.calls.map(({ result }) => result));
         counts.push(xsend.callCount());
       }
       return counts;
