@@ -151,7 +151,7 @@ describe('while the locks are tried together', () => {
     assert.deepEqual([error.lock, after], ['b', roundTrip + store.timeout + 1]);
   });
 
-  test('an answer counts that is read right after the end of the wait, as after a blocked event loop', async () => {
+  test('an answer still counts if it is read right after the wait ends, as happens after a blocked event loop', async () => {
     store.fates[1] = answeredAfter(500 - roundTrip);
     await clock.passing(acquireAll(store, names, { wait: 500 }));
     assert.equal(store.attempts.filter((name) => name === 'b').length, 1);

@@ -21,8 +21,11 @@ let directory: string;
 let path: string;
 let store: FileStore;
 let other: FileStore;
+/** How many calls a test still waits to intercept. */
+let awaitedCalls: number;
 
 beforeEach(async () => {
+  awaitedCalls = 0;
   directory = temporaryDirectory();
   path = join(directory, 'import');
   const open = () => new FileStore(directory, { timeout: minute });
@@ -34,6 +37,7 @@ beforeEach(async () => {
 afterEach(() => {
   mock.restoreAll();
   syncBuiltinESMExports();
+  assert.equal(awaitedCalls, 0, 'each call that the test has waited for was made');
 });
 
 /** Lets `instead` answer the next call for the lock's directory or a file in it. Resolves once that call is made. */
@@ -43,10 +47,12 @@ function intercept(
 ): Promise<void> {
   const real = fs[operation] as (...args: unknown[]) => Promise<unknown>;
   let isNext = true;
+  awaitedCalls += 1;
   return new Promise((resolve) => {
     mock.method(fs, operation, (...args: unknown[]) => {
       if (!isNext || !`${args[0]}`.startsWith(path)) return real(...args);
       isNext = false;
+      awaitedCalls -= 1;
       resolve();
       return instead(() => real(...args));
     });
