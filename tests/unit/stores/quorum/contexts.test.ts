@@ -88,8 +88,9 @@ test('quorum: background work for one caller does not keep another caller in mem
   };
   const finished = await finish();
   await cycle(store, 'other');
+  // The member takes one background release at a time, and the random pauses decide which lock gets it.
+  await clock.eventually('one lock is released while the other fails', () => failures < 0, ttl / 2);
   await clock.advance(120_000);
-  assert.ok(failures < 0, 'one lock was released, although the release of the other fails');
   // Reading a WeakRef keeps its target until the end of the turn, so it is read in another turn.
   for (let round = 0; round < 5; round++) {
     collectGarbage();
