@@ -25,13 +25,10 @@ export class Bursts {
   #wasLate = false;
   /** How many leases of this process were released with `after` or `minHold`, and still count towards the limit. */
   #lingering = 0;
+  /** The attempts of the burst in flight. */
+  grants: readonly PendingGrant[] = [];
   /** When the store last granted a shared lease. */
   grantedAt: Moment = -Infinity;
-  /**
-   * During a burst, how many of this process's leases are known to have reached a caller. The others may go unused.
-   * Infinity at all other times.
-   */
-  received = Infinity;
 
   constructor(store: LockStore) {
     this.#store = store;
@@ -71,7 +68,7 @@ export class Bursts {
       if (callers.length >= most) break;
       callers.push(next);
     }
-    return callers.length > 1 ? this.#serve(callers, leases) : undefined;
+    return callers.length > 1 ? this.#serve(callers) : undefined;
   }
 
   /**
@@ -84,22 +81,18 @@ export class Bursts {
     return this.#isUnbroken ? this.#streak + 1 : Math.floor(this.#streak / grantsPerAttempt);
   }
 
-  async #serve(callers: readonly Waiter[], leases: number): Promise<Ending> {
-    this.received = leases;
-    const grants = callers.map((caller) =>
+  async #serve(callers: readonly Waiter[]): Promise<Ending> {
+    this.grants = callers.map((caller) =>
       caller.inContext(() => new PendingGrant(this.#store, caller.attempt({}))),
     );
-    const ending = await takeInOrder(grants, (lease, index) => {
+    const ending = await takeInOrder(this.grants, (lease, index) => {
       const caller = callers[index] as Waiter;
       this.granted();
       // A rate limit counts starts, and this caller may have waited for the answer to an earlier one.
       lease.startMinHold(caller.options.minHold);
-      const isReceived = caller.resolve(lease);
-      if (isReceived) this.received += 1;
-      return isReceived;
-    }).finally(() => {
-      this.received = Infinity;
+      return caller.resolve(lease);
     });
+    this.grants = [];
     if (ending !== 'granted') this.endStreak();
     this.#wasLate ||= ending === 'late';
     return ending;

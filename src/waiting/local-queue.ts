@@ -110,8 +110,8 @@ export class LocalQueue implements Successors, WaiterEvents {
     // also keep out the callers behind it. A lease that no caller has received does not count: it may be the waiter's own.
     const { first = waiter } = this.#waiters;
     const limit = Math.min(waiter.options.limit, first.options.limit);
-    const isKeptOut = this.#isFull(limit) && this.#bursts.received >= limit;
-    if (this.wasHeldSince(waiter.since) || isKeptOut) waiter.resolve(null);
+    const unreceived = this.#bursts.grants.filter((grant) => grant.timer).length;
+    if (this.wasHeldSince(waiter.since) || this.#isFull(limit + unreceived)) waiter.resolve(null);
     else if (!waiter.prolong()) {
       const cause = whyUnserved(this.#lock.store, waiter, this.#bursts.grantedAt, this.#request);
       waiter.reject(storeErrorOf(this.#lock.name, 'acquire', cause));

@@ -24,10 +24,11 @@ export class PendingGrant extends AsyncResource {
   releasing: Promise<void> | undefined;
   /** False once the store has refused the attempt, or has answered its release with true. */
   mayHold = true;
+  /** Set while the lease has arrived and waits for its turn. */
+  timer: unknown;
   readonly #store: LockStore;
   /** False once the lease has been taken, or its release has begun. */
   #isPending = true;
-  #timer: unknown;
 
   constructor(store: LockStore, answer: Promise<Answer>) {
     super('dlock.Request');
@@ -42,7 +43,8 @@ export class PendingGrant extends AsyncResource {
   /** From now on, `release` does nothing. */
   forget(): void {
     this.#isPending = false;
-    clock.clearTimer(this.#timer);
+    clock.clearTimer(this.timer);
+    this.timer = undefined;
   }
 
   /** Unlike `discard`, this does not wait behind other background releases: the caller may soon ask for the lock again. */
@@ -66,7 +68,7 @@ export class PendingGrant extends AsyncResource {
       this.forget();
     } else if (this.#isPending) {
       const ms = Math.min(stalledAfter, lease.remaining / 10);
-      this.#timer = clock.setTimer(() => this.release(), ms, 'idle');
+      this.timer = clock.setTimer(() => this.release(), ms, 'idle');
     }
   }
 }

@@ -71,7 +71,7 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'any lease of the process counts as "held", whatever the limit',
     file: 'waiting/local-queue.ts',
-    text: 'this.#isFull(limit) && this.#bursts.received >= limit',
+    text: 'this.#isFull(limit + unreceived)',
     replacement: 'this.#local.leases.length > 0',
   },
   {
@@ -101,7 +101,7 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst keeps a lease whose caller has left',
     file: 'waiting/bursts.ts',
-    text: 'return isReceived;',
+    text: 'return caller.resolve(lease);',
     replacement: 'return true;',
   },
   {

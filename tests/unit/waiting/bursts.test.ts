@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { beforeEach, describe, test } from 'node:test';
-import { acquire } from '../../../src/api/acquire.js';
+import { acquire, tryAcquire } from '../../../src/api/acquire.js';
 import { locked } from '../../../src/api/locked.js';
 import { settled } from '../../../src/api/settled.js';
 import { pause } from '../../../src/base/clock.js';
@@ -220,6 +220,25 @@ describe('if a wait ends while a burst is being served', () => {
       await assertNoOtherHolder(results);
     });
   }
+
+  test('a lease that waits behind a stalled answer does not make the lock "held" for a writer', async () => {
+    store.fates[1] = () => never;
+    void acquire(store, 'x', reading).then((lease) => pause(1).then(() => lease.release()));
+    void Promise.allSettled(callers(2, reading));
+    await clock.advance(3 * roundTrip);
+    assert.deepEqual(store.rounds, [1, 2]);
+    await assert.rejects(clock.passing(acquire(store, 'x', { wait: 100 })), StoreError);
+  });
+
+  test('tries that fill the lock make it "held" for the callers of a stalled burst', async () => {
+    store.fates[1] = store.fates[2] = () => never;
+    const calls = callers(3, { limit: 3, wait: 100 });
+    await clock.advance(2 * roundTrip);
+    assert.deepEqual(store.rounds, [1, 2]);
+    await all(upTo(2).map(() => tryAcquire(store, 'x', { limit: 3 })));
+    for (const result of await outcomes(calls.slice(1)))
+      assert.ok(result instanceof AcquireTimeoutError, String(result));
+  });
 
   test('after the burst, its leases make the lock "held" for a later caller', async () => {
     // The fourth caller asks alone, after a burst of two.
