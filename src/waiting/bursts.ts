@@ -91,8 +91,9 @@ export class Bursts {
       // A rate limit counts starts, and this caller may have waited for the answer to an earlier one.
       lease.startMinHold(caller.options.minHold);
       return caller.resolve(lease);
+    }).finally(() => {
+      this.grants = [];
     });
-    this.grants = [];
     if (ending !== 'granted') this.endStreak();
     this.#wasLate ||= ending === 'late';
     return ending;

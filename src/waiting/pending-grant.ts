@@ -24,7 +24,7 @@ export class PendingGrant extends AsyncResource {
   releasing: Promise<void> | undefined;
   /** False once the store has refused the attempt, or has answered its release with true. */
   mayHold = true;
-  /** Set while the lease has arrived and waits for its turn. */
+  /** Set only while the lease has arrived and waits for its turn. The local queue counts such leases by it. */
   timer: unknown;
   readonly #store: LockStore;
   /** False once the lease has been taken, or its release has begun. */

@@ -2,16 +2,18 @@
 
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
-import { tryAcquire } from '../../../src/api/acquire.js';
+import { acquire, tryAcquire } from '../../../src/api/acquire.js';
 import { acquireAll } from '../../../src/api/all.js';
 import { lead } from '../../../src/api/lead.js';
 import { locked, runUnder } from '../../../src/api/locked.js';
 import { once } from '../../../src/api/once.js';
 import { subscribe } from '../../../src/base/events.js';
 import type { HeldLease, Lease } from '../../../src/lease/lease.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { DistantStore } from '../../support/distant-store.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';
 import { collectGarbage } from '../../support/gc.js';
-import { ScriptedStore } from '../../support/scripted-store.js';
+import { never, ScriptedStore } from '../../support/scripted-store.js';
 import { rememberWarnings } from '../../support/warnings.js';
 
 const clock = useFakeClock();
@@ -235,4 +237,25 @@ test('eleven listeners on one signal cause no warning about a leak', async () =>
   await settled();
   assert.deepEqual(warnings, []);
   await lease.release();
+});
+
+test('a burst that has failed does not keep the leases of its callers in use', async () => {
+  const distant = new DistantStore(new MemoryStore());
+  distant.fates[2] = () => never;
+  const ask = () => acquire(distant, 'import', { limit: 5, minHold: 60_000 });
+  // The first lease lingers after its release, which keeps the state of the bursts in memory.
+  const calls = [ask().then((lease) => lease.release()), ask().then(() => {}), ask()];
+  const results = await clock.passing(Promise.allSettled(calls));
+  assert.deepEqual(distant.rounds.slice(0, 2), [1, 2]);
+  assert.deepEqual(
+    results.map(({ status }) => status),
+    ['fulfilled', 'fulfilled', 'rejected'],
+  );
+  await clock.advance(10_001);
+  await collectAll();
+  await clock.advance(20_000);
+  assert.deepEqual(
+    warnings.map(({ code }) => code),
+    ['DLOCK_LEASE_FORGOTTEN'],
+  );
 });

@@ -221,7 +221,7 @@ describe('if a wait ends while a burst is being served', () => {
     });
   }
 
-  test('a lease that waits behind a stalled answer does not make the lock "held" for a writer', async () => {
+  test('an unreceived lease behind a stalled answer does not make the lock "held" for a writer', async () => {
     store.fates[1] = () => never;
     void acquire(store, 'x', reading).then((lease) => pause(1).then(() => lease.release()));
     void Promise.allSettled(callers(2, reading));
@@ -230,7 +230,7 @@ describe('if a wait ends while a burst is being served', () => {
     await assert.rejects(clock.passing(acquire(store, 'x', { wait: 100 })), StoreError);
   });
 
-  test('tries that fill the lock make it "held" for the callers of a stalled burst', async () => {
+  test('if leases from tryAcquire fill the lock, it is "held" for the callers of a stalled burst', async () => {
     store.fates[1] = store.fates[2] = () => never;
     const calls = callers(3, { limit: 3, wait: 100 });
     await clock.advance(2 * roundTrip);
