@@ -67,6 +67,7 @@ const nightly = [
 const longest = [
   'tests/integration/compatibility/rolling-update.test.ts',
   'tests/integration/cli/on-call.test.ts',
+  'tests/integration/stores/shared/capacity.test.ts',
   'tests/integration/docs/code-blocks.test.ts',
   'tests/integration/docs/guide.test.ts',
   'tests/integration/docs/on-call.test.ts',

@@ -1,0 +1,78 @@
+/** The stores read how much a client can take from its fields. These tests fail if a new version drops such a field. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { LockStore } from 'dlock-js';
+import { MysqlStore } from 'dlock-js/mysql';
+import { PostgresStore } from 'dlock-js/postgres';
+import { RedisStore } from 'dlock-js/redis';
+import { GlideStore } from 'dlock-js/valkey-glide';
+import * as mariadb from 'mariadb';
+import { createClient, createClientPool, createCluster } from 'redis';
+import { createCluster as createCluster5 } from 'redis5';
+import { eventually } from '../../../../src/testing/fixture.js';
+import { openGlide } from '../../../support/glide.js';
+import { openDatabase } from '../../../support/mysql.js';
+import { openSchema } from '../../../support/servers/postgres.js';
+import { sharedRedis } from '../../../support/servers.js';
+
+const url = await sharedRedis();
+const namesTogether = (store: LockStore) => store.dlockMostTogether?.severalLocks;
+const eight = <T>(open: () => Promise<T>) => Promise.all(Array.from({ length: 8 }, open));
+
+function without<Client extends object>(field: string, client: Client): Client {
+  return Object.create(client, { [field]: { value: undefined } });
+}
+
+test('node-redis: attempts may fill a quarter of a limited queue, and 100 may wait in a pool', () => {
+  const inFlight = (commandsQueueMaxLength: number) =>
+    new RedisStore(createClient({ url, commandsQueueMaxLength })).maxAttemptsInFlight;
+  assert.deepEqual([0, 1, 1_000, 10_000].map(inFlight), [1_000, 1, 250, 1_000]);
+  assert.equal(new RedisStore(createClientPool({ url })).maxAttemptsInFlight, 100);
+});
+
+test('node-redis: a cluster shows its limit before it connects, or counts as unlimited', () => {
+  const options = { rootNodes: [{ url }], defaults: { commandsQueueMaxLength: 200 } };
+  for (const cluster of [createCluster(options), createCluster5(options)]) {
+    assert.equal(new RedisStore(cluster).maxAttemptsInFlight, 50);
+    assert.equal(new RedisStore(without('_options', cluster)).maxAttemptsInFlight, 1_000);
+  }
+});
+
+test('GLIDE shows its limit, or its default counts', async () => {
+  await using client = await openGlide(url, { inflightRequestsLimit: 200 });
+  assert.equal(new GlideStore(client).maxAttemptsInFlight, 50);
+  assert.equal(new GlideStore(without('inflightRequestsLimit', client)).maxAttemptsInFlight, 250);
+});
+
+test('mysql2: all idle connections but one are used together, or four if the pool hides them', async () => {
+  await using database = await openDatabase();
+  const { pool } = database;
+  const store = new MysqlStore(pool);
+  for (const connection of await eight(() => pool.getConnection())) connection.release();
+  assert.equal(namesTogether(store), 7);
+  const hiding = Object.create(pool, { pool: { value: without('_freeConnections', pool.pool) } });
+  assert.equal(namesTogether(new MysqlStore(hiding)), 4);
+});
+
+test('mariadb: all idle connections but one are used together', async (t) => {
+  await using database = await openDatabase();
+  const pool = mariadb.createPool(database.url.replace('mysql:', 'mariadb:'));
+  t.after(() => pool.end());
+  const store = new MysqlStore(pool);
+  await eventually('the pool has ten connections', () => pool.idleConnections() === 10);
+  await using _busy = await pool.getConnection();
+  assert.equal(namesTogether(store), 8);
+});
+
+test('pg: all idle connections but one are used together, or four if the pool keeps none', async () => {
+  await using database = await openSchema();
+  const { pool } = database;
+  const store = new PostgresStore(pool);
+  for (const client of await eight(() => pool.connect())) client.release();
+  assert.equal(namesTogether(store), 7);
+  const query = pool.query('SELECT 1');
+  assert.equal(namesTogether(store), 6, 'a query is about to take one');
+  await query;
+  for (const client of await eight(() => pool.connect())) client.release(true);
+  assert.equal(namesTogether(store), 4);
+});
