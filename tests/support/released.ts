@@ -39,6 +39,7 @@ export const releases = {
   '1.2.0': { commit: '0c660cd', stores: indexFiles },
   '1.3.0': { commit: 'c8fdef0', stores: indexFiles },
   '1.4.0': { commit: 'e9160d1', stores: indexFiles },
+  '1.5.0': { commit: 'd0ea34d', stores: indexFiles },
 };
 
 /** Undefined if the git history does not contain it. In CI, that is an error. */

@@ -4,13 +4,12 @@
  * happens before the lock is free, since the expiry stays as it was.
  */
 import { reasonOf } from '../../base/errors.js';
-import { partsOf, periodLock } from '../../base/names.js';
+import { brokenToken, partsOf, periodLock } from '../../base/names.js';
 import { shown } from '../../base/shown.js';
 import { within } from '../../base/time-limit.js';
 import type { LockStore } from '../../index.js';
 import {
   answerTime,
-  brokenToken,
   type Holder,
   hashOf,
   type Inspector,

@@ -1,12 +1,18 @@
 /** Reads the locks that the user asks about, and notes what the store cannot tell. */
 import { pause } from '../../base/clock.js';
 import { reasonOf } from '../../base/errors.js';
-import { doneToken, partsOf, periodLock, periodsOf, recordLock } from '../../base/names.js';
+import {
+  brokenToken,
+  doneToken,
+  partsOf,
+  periodLock,
+  periodsOf,
+  recordLock,
+} from '../../base/names.js';
 import { shown } from '../../base/shown.js';
 import { within } from '../../base/time-limit.js';
 import {
   answerTime,
-  brokenToken,
   type Holder,
   type Inspector,
   type LockStatus,

@@ -2,10 +2,9 @@
 
 import type { Connection, QueryResult, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
 import { defaultTable } from '../../base/defaults.js';
-import { doneToken, periodLock, periodsOf } from '../../base/names.js';
+import { brokenToken, doneToken, periodLock, periodsOf } from '../../base/names.js';
 import {
   answerTime,
-  brokenToken,
   hashOf,
   holderOf,
   type Inspector,

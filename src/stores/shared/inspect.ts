@@ -1,6 +1,6 @@
 /** How `dlock --status` and `dlock --break` reach a store. Only the command imports the files named `inspect.ts`. */
 import { clock } from '../../base/clock.js';
-import { isPeriodLock } from '../../base/names.js';
+import { brokenToken, isPeriodLock } from '../../base/names.js';
 import { within } from '../../base/time-limit.js';
 import { readOwner } from './owner.js';
 import { sha256 } from './sha256.js';
@@ -60,9 +60,6 @@ export interface Holder {
   readonly heldFor: number | undefined;
   readonly expiresIn: number | undefined;
 }
-
-/** The token with which `dlock --break` replaces the token of a holder. In a shared lock, it has a suffix. */
-export const brokenToken = 'broken';
 
 const lockValues = [
   /^[0-9a-f]{32}$/, // a token of Dlock or redlock

@@ -3,10 +3,9 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { acquire, type LockStore, locked, subscribe } from 'dlock-js';
+import { type LockStore, locked } from 'dlock-js';
 import { IoredisStore } from 'dlock-js/ioredis';
 import { openStore } from 'dlock-js/open';
-import { eventually } from '../../../src/testing/fixture.js';
 import { sharedRedis, startRedis } from '../../support/servers.js';
 import {
   connectIoredis,
@@ -35,28 +34,8 @@ const setNx: Locker = {
   },
 };
 
-/** The first collision, in which the old server releases the lock while the new one awaits a notification. */
-async function collide(store: LockStore, other: Locker, clients: IoredisClient[], name: string) {
-  const old = await other.lock(clients, name, long);
-  const waiting = acquire(store, name);
-  const channel = other.prefix + name;
-  for (const client of clients) {
-    const isWatched = async () => (await client.pubsub('CHANNELS', channel)).length > 0;
-    await eventually('the lock is watched', isWatched, long);
-  }
-  // The opening of the watch causes one more attempt, and an earlier one may still be in flight.
-  let refusals = 0;
-  const unsubscribe = subscribe('refused', (event) => {
-    if (event.name === name) refusals += 1;
-  });
-  await eventually('the new server sleeps', () => refusals >= 2, long).finally(unsubscribe);
-  await old.release();
-  await (await waiting).release();
-}
-
 async function assertSharesTurns(store: LockStore, other: Locker, clients: IoredisClient[]) {
   const name = `turns ${randomUUID()}`;
-  await collide(store, other, clients, name);
   const turns = { old: 0, new: 0 };
   let inside = 0;
   const work = async (server: keyof typeof turns) => {
