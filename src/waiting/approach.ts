@@ -7,6 +7,8 @@ import { clock } from '../base/clock.js';
 const shortest = 3;
 /** The longest pause with up to two processes ahead in the queue. Further back, it grows with their number. */
 const longest = 250;
+/** The longest pause anywhere in the queue: a deployment may have ended all processes that are ahead. */
+const longestFarBack = 5_000;
 /** A pause lasts for this share of the estimated time until this process's turn. */
 const shareOfWait = 0.9;
 /** If the queue has not moved when it should have, a pause lasts for at least this share of the delay. */
@@ -51,6 +53,6 @@ export class Approach {
     const left = Math.min(Math.max(expected, ahead * turn), (ahead + 1) * turn);
     const delay = present - this.#movedAt - turn;
     const ms = Math.max(shortest, left * shareOfWait, delay * shareOfDelay);
-    return Math.min(ms, longest * Math.max(1, ahead / 2));
+    return Math.min(ms, longest * Math.max(1, ahead / 2), longestFarBack);
   }
 }

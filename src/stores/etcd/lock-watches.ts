@@ -17,6 +17,8 @@ import { type Change, WatchStream } from './stream.js';
  * before it. Shorter than the `stagger` of `queue-policy.ts`, since here the lock is certainly free.
  */
 const freeLockStagger = 100;
+/** No process waits longer than this, however far back it is: a deployment may have ended all processes before it. */
+const longestStagger = 3_000;
 
 interface Place {
   readonly token: string;
@@ -124,7 +126,8 @@ export class LockWatches {
   #wakeInOrder(lock: string, { places }: LockWatch): void {
     if (places.size === 0) this.#watchers.wake(lock);
     for (const { token, ahead } of places.values()) {
-      this.#watchers.wake(lock, { token, ...(ahead > 0 && { after: ahead * freeLockStagger }) });
+      const after = Math.min(ahead * freeLockStagger, longestStagger);
+      this.#watchers.wake(lock, { token, ...(ahead > 0 && { after }) });
     }
   }
 }

@@ -2,10 +2,11 @@
 
 /**
  * Requests for one turn of a process that takes a lock again and again: acquire and release, and two acquires if it
- * waits.
+ * waits. If the others' turns of 20 ms take more than five seconds, it asks once more, in case they are all dead.
  */
 export function requestsASection(processes: number): number {
-  return processes === 1 ? 2 : 3;
+  if (processes === 1) return 2;
+  return processes * 20 > 5_000 ? 4 : 3;
 }
 
 /**

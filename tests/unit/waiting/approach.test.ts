@@ -78,10 +78,10 @@ describe('polling with a place in the queue', () => {
     assert.ok(waited <= 2.2 * work, `${waited} ms`);
   });
 
-  test('while the queue does not move, a process asks four times a second, and less often far behind', async () => {
+  test('while the queue does not move, a process asks four times a second, and every five seconds far behind', async () => {
     for (const [others, least, most] of [
       [1, 200, 330],
-      [100, 3, 20],
+      [100, 12, 13],
     ] as const) {
       store = new BusyStore();
       store.others = others;

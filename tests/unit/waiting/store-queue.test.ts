@@ -75,6 +75,20 @@ describe('a process in the queue of the store', () => {
     assert.deepEqual(store.tokens('release'), [lease.token]);
   });
 
+  test('asks at the time that the last release has named, even if an earlier alarm rings before', async () => {
+    store.answers.acquire = [refused, { granted: false, placeFor: 150_000 }];
+    const { abort } = wait();
+    await clock.advance(10);
+    store.wake({ after: 5_000 });
+    await clock.advance(4_500);
+    store.wake({ after: 5_000 });
+    await clock.advance(4_990);
+    const before = store.count('acquire');
+    await clock.advance(20);
+    assert.equal(store.count('acquire'), before + 1);
+    abort();
+  });
+
   test('asks on behalf of the first waiting caller', async () => {
     store.answers.acquire = [refused, placed];
     const first = wait();

@@ -208,6 +208,38 @@ async function compare(subject: Subject, t: TestContext): Promise<void> {
   assert.ok(compared > planned / 10, summary);
 }
 
+/** The random scripts have too few tokens for this. Resolves to the first wake-up that the last of the places gets. */
+async function alarmOfLast(
+  others: LockStore,
+  last: LockStore,
+  places: number,
+  limit: number,
+): Promise<number | undefined> {
+  const lock = randomUUID();
+  const alarms: (number | undefined)[] = [];
+  await using _others = await others.watch?.(lock, () => {});
+  await using _last = await last.watch?.(lock, (news) => alarms.push(news?.after));
+  await others.acquire(lock, 'holder', ttl);
+  for (let place = 1; place <= places; place++) {
+    const store = place < places ? others : last;
+    await (limit === 1
+      ? store.acquire(lock, `${place}`, ttl, patience)
+      : store.acquireShared?.(lock, `${place}`, ttl, limit, patience));
+  }
+  await others.release(lock, 'holder');
+  await eventually('the last place is told when to ask', () => alarms.length > 0);
+  return alarms[0];
+}
+
 export function testQueue(subject: Subject): void {
   test(`${subject.name} follows QueuedLock`, (t) => compare(subject, t));
+  if (subject.follows === 'order' || !subject.watches) return;
+  test(`${subject.name} tells the last place of a long queue to ask after five seconds`, async () => {
+    const [others, last] = [subject.create(), subject.create()];
+    for (const limit of [1, 2]) {
+      assert.equal(await alarmOfLast(others, last, 17, limit), 2_050, 'it is the second backup');
+      assert.equal(await alarmOfLast(others, last, 18, limit), 5_000);
+      assert.equal(await alarmOfLast(others, last, 25, limit), 5_000);
+    }
+  });
 }
