@@ -1,14 +1,8 @@
 /** Finds the option `commandsQueueMaxLength`, which each kind of node-redis client keeps in another place. */
 
-interface Options {
-  readonly commandsQueueMaxLength?: number;
-}
-
 interface Client {
   /** Only a client of a single server shows its options. */
-  readonly options?: Options;
-  /** Undocumented: the options of a cluster, from node-redis 5 on. */
-  readonly _options?: { readonly defaults?: Options };
+  readonly options?: { readonly commandsQueueMaxLength?: number };
   /** The masters of a cluster. A master has a client once the cluster has connected to it. */
   readonly masters?: readonly { readonly client?: Client }[];
 }
@@ -17,9 +11,8 @@ const limitsOfSentinels = new WeakMap<object, number>();
 
 /** How many commands the client accepts at once. Infinity if it shows no limit, since that is the default. */
 export function queueLimitOf(client: object): number {
-  const { options, _options, masters }: Client = client;
-  const shown =
-    options ?? _options?.defaults ?? masters?.map((master) => master.client?.options).find(Boolean);
+  const { options, masters }: Client = client;
+  const shown = options ?? masters?.map((master) => master.client?.options).find(Boolean);
   return Number(shown?.commandsQueueMaxLength) || (limitsOfSentinels.get(client) ?? Infinity);
 }
 

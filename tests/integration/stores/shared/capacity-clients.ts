@@ -201,12 +201,16 @@ export const clientsOf = {
       overIoredis(new Cluster([{ host, port }], { slotsRefreshTimeout: 30_000 })),
     ),
     [
-      'GLIDE, by default',
+      'GLIDE, a queue of 40',
       6,
       ({ host, port }) =>
         overGlide(
-          GlideClusterClient.createClient({ addresses: [{ host, port }], ...patientGlide }),
-          12,
+          GlideClusterClient.createClient({
+            addresses: [{ host, port }],
+            ...patientGlide,
+            inflightRequestsLimit: 40,
+          }),
+          2,
         ),
     ],
   ],

@@ -1,6 +1,7 @@
 /** The stores read how much a client can take from its fields. These tests fail if a new version drops such a field. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { GlideClusterClient } from '@valkey/valkey-glide';
 import type { LockStore } from 'dlock-js';
 import { MysqlStore } from 'dlock-js/mysql';
 import { PostgresStore } from 'dlock-js/postgres';
@@ -8,10 +9,10 @@ import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
 import * as mariadb from 'mariadb';
 import { createClient, createClientPool, createCluster } from 'redis';
-import { createCluster as createCluster5 } from 'redis5';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { openGlide } from '../../../support/glide.js';
 import { openDatabase } from '../../../support/mysql.js';
+import { startCluster } from '../../../support/servers/cluster.js';
 import { openSchema } from '../../../support/servers/postgres.js';
 import { sharedRedis } from '../../../support/servers.js';
 
@@ -30,12 +31,24 @@ test('node-redis: attempts may fill a quarter of a limited queue, and 100 may wa
   assert.equal(new RedisStore(createClientPool({ url })).maxAttemptsInFlight, 100);
 });
 
-test('node-redis: a cluster shows its limit before it connects, or counts as unlimited', () => {
-  const options = { rootNodes: [{ url }], defaults: { commandsQueueMaxLength: 200 } };
-  for (const cluster of [createCluster(options), createCluster5(options)]) {
-    assert.equal(new RedisStore(cluster).maxAttemptsInFlight, 50);
-    assert.equal(new RedisStore(without('_options', cluster)).maxAttemptsInFlight, 1_000);
+test('in a cluster, a limited queue bounds only the bursts, so that a node that hangs leaves room for the others', async (t) => {
+  await using cluster = await startCluster();
+  const client = createCluster({
+    rootNodes: [{ url: cluster.url }],
+    defaults: { commandsQueueMaxLength: 200 },
+  });
+  await client.on('error', () => {}).connect();
+  t.after(() => client.destroy());
+  const glide = await GlideClusterClient.createClient({
+    addresses: cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port })),
+    inflightRequestsLimit: 200,
+    advancedConfiguration: { connectionTimeout: 10_000 },
+  });
+  t.after(() => glide.close());
+  for (const store of [new RedisStore(client), new GlideStore(glide)]) {
+    assert.deepEqual([store.maxAttemptsInFlight, namesTogether(store)], [1_000, 50]);
   }
+  assert.equal(namesTogether(new RedisStore(without('masters', client))), Infinity);
 });
 
 test('GLIDE shows its limit, or its default counts', async () => {
