@@ -42,7 +42,7 @@ interface Server {
 
 interface Database {
   readonly client: {
-    readonly options?: { readonly maxPoolSize?: number };
+    readonly options?: { readonly maxPoolSize?: number; readonly waitQueueTimeoutMS?: number };
     /** Undocumented: what the client knows about each server. */
     readonly topology?: {
       readonly description?: { readonly servers?: ReadonlyMap<string, Server> };
@@ -87,6 +87,11 @@ export class Requests {
   /** How many connections the client may open to the primary. A pool without a limit counts as the default of 100. */
   get poolSize(): number {
     return this.#database?.client?.options?.maxPoolSize || 100;
+  }
+
+  /** For how many milliseconds the client waits for a free connection. */
+  get longestPoolWait(): number {
+    return this.#database?.client?.options?.waitQueueTimeoutMS || Infinity;
   }
 
   get #database(): Database | undefined {

@@ -305,7 +305,7 @@ export const clientsOf = {
     ],
   ],
   mongodb: [
-    ...each(allMongodb, 'by default', 35, overMongodb),
+    ...each(allMongodb, 'by default', 80, overMongodb),
     ...each(allMongodb, 'a pool of ten', 11, (Library, at) =>
       overMongodb(Library, at, { maxPoolSize: 10 }),
     ),

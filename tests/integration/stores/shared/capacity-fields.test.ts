@@ -3,11 +3,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GlideClusterClient } from '@valkey/valkey-glide';
 import type { LockStore } from 'dlock-js';
+import { MongoStore } from 'dlock-js/mongodb';
 import { MysqlStore } from 'dlock-js/mysql';
 import { PostgresStore } from 'dlock-js/postgres';
 import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
 import * as mariadb from 'mariadb';
+import { MongoClient } from 'mongodb';
 import { createClient, createClientPool, createCluster } from 'redis';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { openGlide } from '../../../support/glide.js';
@@ -55,6 +57,15 @@ test('GLIDE shows its limit, or its default counts', async () => {
   await using client = await openGlide(url, { inflightRequestsLimit: 200 });
   assert.equal(new GlideStore(client).maxAttemptsInFlight, 50);
   assert.equal(new GlideStore(without('inflightRequestsLimit', client)).maxAttemptsInFlight, 250);
+});
+
+test('mongodb: fewer readers ask together if the client waits only briefly for a connection', () => {
+  const readersTogether = (waitQueueTimeoutMS: number) => {
+    // The client never connects.
+    const client = new MongoClient('mongodb://127.0.0.1:1/dlock', { waitQueueTimeoutMS });
+    return new MongoStore(client.db().collection('locks')).dlockMostTogether.oneLock;
+  };
+  assert.deepEqual([0, 100, 1].map(readersTogether), [Infinity, 16, 4]);
 });
 
 test('mysql2: all idle connections but one are used together, or four if the pool hides them', async () => {
