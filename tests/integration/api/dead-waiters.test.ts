@@ -39,6 +39,29 @@ describe('a new process gets a released lock, although 25 dead ones are ahead of
   test('Redis with GLIDE', () => assertPassesTheDead(stores.redis, 'redis+glide'));
 });
 
+for (const { kind, start } of [stores.redis, stores.postgres, stores.file]) {
+  test(`${kind}: a process that comes just after the release asks again within six seconds`, async () => {
+    await using running = await start();
+    await using store = await open(running.url, patient);
+    const delayOf = async (token: string) => {
+      const answer = await store.acquire('import', token, patient.ttl, 60_000);
+      // On a stalled machine, the reservation has already expired.
+      return answer.granted ? 0 : Number(answer.retryAfter);
+    };
+    await using _watch = await store.watch?.('import', () => {});
+    await store.acquire('import', 'holder', patient.ttl);
+    for (let place = 1; place <= 60; place++) await delayOf(`${place}`);
+    await store.extend('import', 'holder', patient.ttl);
+    assert.ok(
+      (await delayOf('early')) > patient.ttl + 6_000,
+      'behind a lease, each place adds time',
+    );
+    await store.release('import', 'holder');
+    const delay = await delayOf('late');
+    assert.ok(delay <= 6_010, `${delay} ms`);
+  });
+}
+
 test('etcd tells a process far back to ask three seconds after the lock has come free', async (t) => {
   // The connections of etcd do not keep the process alive.
   const alive = setInterval(() => {}, 60_000);
