@@ -93,6 +93,9 @@ export const mongodb: Backend = {
         await client.connect();
         if (createTable && isFirst) await direct.createIndexes(indexes()).catch(unlessHarmless);
         const store = new (class extends MongoStore {
+          /** The application does not use this client, and `locks` decides when it opens a connection. */
+          override readonly dlockMostTogether = undefined;
+
           override async watch(name: string, wake: (news?: News) => void) {
             await locks.ensureSpare();
             return super.watch(name, wake);

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GlideClusterClient } from '@valkey/valkey-glide';
-import type { LockStore } from 'dlock-js';
+import { acquire, type LockStore } from 'dlock-js';
 import { MongoStore } from 'dlock-js/mongodb';
 import { MysqlStore } from 'dlock-js/mysql';
+import { openStore } from 'dlock-js/open';
 import { PostgresStore } from 'dlock-js/postgres';
 import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
@@ -15,6 +16,7 @@ import { eventually } from '../../../../src/testing/fixture.js';
 import { openGlide } from '../../../support/glide.js';
 import { openDatabase } from '../../../support/mysql.js';
 import { startCluster } from '../../../support/servers/cluster.js';
+import { startMongodbAlone, withoutMongodb } from '../../../support/servers/mongodb.js';
 import { openSchema } from '../../../support/servers/postgres.js';
 import { sharedRedis } from '../../../support/servers.js';
 
@@ -63,9 +65,18 @@ test('mongodb: fewer readers ask together if the client waits only briefly for a
   const readersTogether = (waitQueueTimeoutMS: number) => {
     // The client never connects.
     const client = new MongoClient('mongodb://127.0.0.1:1/dlock', { waitQueueTimeoutMS });
-    return new MongoStore(client.db().collection('locks')).dlockMostTogether.oneLock;
+    return new MongoStore(client.db().collection('locks')).dlockMostTogether?.oneLock;
   };
-  assert.deepEqual([0, 100, 1].map(readersTogether), [Infinity, 16, 4]);
+  assert.deepEqual([0, 1_000, 5_000].map(readersTogether), [Infinity, 16, Infinity]);
+});
+
+test('mongodb: that bound does not apply to the client of openStore', {
+  skip: withoutMongodb,
+}, async () => {
+  await using server = await startMongodbAlone();
+  await using store = await openStore(`${server.url}?waitQueueTimeoutMS=1000`, { timeout: 30_000 });
+  await using _lease = await acquire(store, 'page', { limit: Infinity, waitForStore: true });
+  assert.equal((store as LockStore).dlockMostTogether, undefined);
 });
 
 test('mysql2: all idle connections but one are used together, or four if the pool hides them', async () => {
