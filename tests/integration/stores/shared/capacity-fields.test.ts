@@ -22,7 +22,7 @@ import { sharedRedis } from '../../../support/servers.js';
 
 const url = await sharedRedis();
 const namesTogether = (store: LockStore) => store.dlockMostTogether?.severalLocks;
-const eight = <T>(open: () => Promise<T>) => Promise.all(Array.from({ length: 8 }, open));
+const ten = <T>(open: () => Promise<T>) => Promise.all(Array.from({ length: 10 }, open));
 
 function without<Client extends object>(field: string, client: Client): Client {
   return Object.create(client, { [field]: { value: undefined } });
@@ -79,35 +79,36 @@ test('mongodb: that bound does not apply to the client of openStore', {
   assert.equal((store as LockStore).dlockMostTogether, undefined);
 });
 
-test('mysql2: all idle connections but one are used together, or four if the pool hides them', async () => {
+test('mysql2: half of the idle connections are used together, or four if the pool hides them', async () => {
   await using database = await openDatabase();
   const { pool } = database;
   const store = new MysqlStore(pool);
-  for (const connection of await eight(() => pool.getConnection())) connection.release();
-  assert.equal(namesTogether(store), 7);
+  for (const connection of await ten(() => pool.getConnection())) connection.release();
+  assert.equal(namesTogether(store), 5);
   const hiding = Object.create(pool, { pool: { value: without('_freeConnections', pool.pool) } });
   assert.equal(namesTogether(new MysqlStore(hiding)), 4);
 });
 
-test('mariadb: all idle connections but one are used together', async (t) => {
+test('mariadb: half of the idle connections are used together', async (t) => {
   await using database = await openDatabase();
   const pool = mariadb.createPool(database.url.replace('mysql:', 'mariadb:'));
   t.after(() => pool.end());
   const store = new MysqlStore(pool);
   await eventually('the pool has ten connections', () => pool.idleConnections() === 10);
+  assert.equal(namesTogether(store), 5);
   await using _busy = await pool.getConnection();
-  assert.equal(namesTogether(store), 8);
+  assert.equal(namesTogether(store), 4);
 });
 
-test('pg: all idle connections but one are used together, or four if the pool keeps none', async () => {
+test('pg: half of the idle connections are used together, or four if the pool keeps none', async () => {
   await using database = await openSchema();
   const { pool } = database;
   const store = new PostgresStore(pool);
-  for (const client of await eight(() => pool.connect())) client.release();
-  assert.equal(namesTogether(store), 7);
+  for (const client of await ten(() => pool.connect())) client.release();
+  assert.equal(namesTogether(store), 5);
   const query = pool.query('SELECT 1');
-  assert.equal(namesTogether(store), 6, 'a query is about to take one');
+  assert.equal(namesTogether(store), 4, 'a query is about to take one');
   await query;
-  for (const client of await eight(() => pool.connect())) client.release(true);
+  for (const client of await ten(() => pool.connect())) client.release(true);
   assert.equal(namesTogether(store), 4);
 });
