@@ -1,7 +1,7 @@
 /** A deployment ends many waiting processes, whose places stay in the queue. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { acquire } from 'dlock-js';
+import { acquire, type LockStore } from 'dlock-js';
 import { within } from '../../../src/base/time-limit.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { everyStore, open, type StoreKind, stores } from '../../support/every-store.js';
@@ -39,26 +39,34 @@ describe('a new process gets a released lock, although 25 dead ones are ahead of
   test('Redis with GLIDE', () => assertPassesTheDead(stores.redis, 'redis+glide'));
 });
 
+/** Puts 60 places behind a holder, all with this limit. Writers then ask before and after the holder's release. */
+async function assertLatecomerAsksSoon(store: LockStore, limit: number): Promise<void> {
+  const name = `limit ${limit}`;
+  const delayOf = async (token: string, most = 1) => {
+    const answer = await (most === 1
+      ? store.acquire(name, token, patient.ttl, 60_000)
+      : store.acquireShared?.(name, token, patient.ttl, most, 60_000));
+    // On a stalled machine, the reservation has already expired.
+    return answer?.granted ? 0 : Number(answer?.retryAfter);
+  };
+  await using _watch = await store.watch?.(name, () => {});
+  await delayOf('holder', limit);
+  // Readers only get places behind a writer.
+  await delayOf('writer');
+  for (let place = 1; place <= 60; place++) await delayOf(`${place}`, limit);
+  await store.extend(name, 'holder', patient.ttl);
+  assert.ok((await delayOf('early')) > patient.ttl + 6_000, 'behind a lease, each place adds time');
+  await store.release(name, 'writer');
+  await store.release(name, 'holder');
+  const delay = await delayOf('late');
+  assert.ok(delay <= 6_010, `${delay} ms`);
+}
+
 for (const { kind, start } of [stores.redis, stores.postgres, stores.file]) {
   test(`${kind}: a process that comes just after the release asks again within six seconds`, async () => {
     await using running = await start();
     await using store = await open(running.url, patient);
-    const delayOf = async (token: string) => {
-      const answer = await store.acquire('import', token, patient.ttl, 60_000);
-      // On a stalled machine, the reservation has already expired.
-      return answer.granted ? 0 : Number(answer.retryAfter);
-    };
-    await using _watch = await store.watch?.('import', () => {});
-    await store.acquire('import', 'holder', patient.ttl);
-    for (let place = 1; place <= 60; place++) await delayOf(`${place}`);
-    await store.extend('import', 'holder', patient.ttl);
-    assert.ok(
-      (await delayOf('early')) > patient.ttl + 6_000,
-      'behind a lease, each place adds time',
-    );
-    await store.release('import', 'holder');
-    const delay = await delayOf('late');
-    assert.ok(delay <= 6_010, `${delay} ms`);
+    for (const limit of [1, Infinity]) await assertLatecomerAsksSoon(store, limit);
   });
 }
 
