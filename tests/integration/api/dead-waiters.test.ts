@@ -1,6 +1,7 @@
 /** A deployment ends many waiting processes, whose places stay in the queue. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { acquire, type LockStore } from 'dlock-js';
 import { within } from '../../../src/base/time-limit.js';
 import { eventually } from '../../../src/testing/fixture.js';
@@ -39,7 +40,7 @@ describe('a new process gets a released lock, although 25 dead ones are ahead of
   test('Redis with GLIDE', () => assertPassesTheDead(stores.redis, 'redis+glide'));
 });
 
-/** Puts 60 places behind a holder, all with this limit. Writers then ask before and after the holder's release. */
+/** Puts 60 places behind a holder, all with this limit. Writers then ask before and after the holder's lease ends. */
 async function assertLatecomerAsksSoon(store: LockStore, limit: number): Promise<void> {
   const name = `limit ${limit}`;
   const delayOf = async (token: string, most = 1) => {
@@ -51,13 +52,15 @@ async function assertLatecomerAsksSoon(store: LockStore, limit: number): Promise
   };
   await using _watch = await store.watch?.(name, () => {});
   await delayOf('holder', limit);
-  // Readers only get places behind a writer.
+  // Without a waiting writer, the readers would get the lock at once.
   await delayOf('writer');
   for (let place = 1; place <= 60; place++) await delayOf(`${place}`, limit);
+  // The first reader now gets a reservation beside the holder.
+  await store.release(name, 'writer');
   await store.extend(name, 'holder', patient.ttl);
   assert.ok((await delayOf('early')) > patient.ttl + 6_000, 'behind a lease, each place adds time');
-  await store.release(name, 'writer');
-  await store.release(name, 'holder');
+  if (limit === 1) await store.release(name, 'holder');
+  else await store.extend(name, 'holder', 1).then(() => sleep(5));
   const delay = await delayOf('late');
   assert.ok(delay <= 6_010, `${delay} ms`);
 }
