@@ -24,6 +24,7 @@ import { MemcacheClient } from 'memcache-client';
 import { createConnection, createPool } from 'mysql2/promise';
 import { Pool } from 'pg';
 import { createClient } from 'redis';
+import { newToken } from '../../../src/lease/token.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { readPages } from '../../support/documents.js';
 import { open, type RunningStore, type StoreKind, stores } from '../../support/every-store.js';
@@ -71,9 +72,7 @@ describeStore(stores.redis, () => {
       await using others = await openCounted(running, withoutPings);
       await using waiter = await openCounted(running, withoutPings);
       const [name, hour] = [`behind ${ahead}`, 3_600_000];
-      await Promise.all(
-        times(1 + ahead, (index) => others.store.acquire(name, `other${index}`, hour, hour)),
-      );
+      await Promise.all(times(1 + ahead, () => others.store.acquire(name, newToken(), hour, hour)));
       const { giveUp } = await startWaiting(waiter, name, 'woken');
       await jump(least - 1);
       await tryAcquire(waiter.store, `beside ${ahead}`, { renew: false });
