@@ -1,8 +1,9 @@
 /** `job.run`: runs the body now, under the job's lock. */
 import type { Outcome } from '../api/locked.js';
 import { requirements } from '../base/arguments.js';
+import { forCaller } from '../base/caller-stacks.js';
 import { clock } from '../base/clock.js';
-import { lockJob, runAttempt } from './attempt.js';
+import { lockJob, type Result, runAttempt } from './attempt.js';
 import { jobNamed, type Plan } from './plan.js';
 import { addToHistory, RunRecords } from './records.js';
 import { type Slot, slotAt } from './timetable.js';
@@ -12,18 +13,29 @@ export async function runByHand(
   time: Date | string | undefined,
 ): Promise<Outcome<unknown, 'held' | 'done'>> {
   const records = new RunRecords(plan, time === undefined ? extraSlot(plan) : readSlot(plan, time));
+  let result: Result;
+  try {
+    result = await attemptByHand(plan, records);
+  } catch (error) {
+    throw forCaller(error, plan.shutdown.stopping);
+  }
+  if ('error' in result) throw result.error;
+  if (result.outcome !== 'ran') return { ran: false, reason: result.outcome };
+  return { ran: true, value: result.value };
+}
+
+/** Rejects only if the body has not started. */
+async function attemptByHand(plan: Plan, records: RunRecords): Promise<Result> {
   const lock = await lockJob(plan, 0);
-  if (!lock) return { ran: false, reason: 'held' };
+  if (!lock) return { outcome: 'held' };
   plan.heldByHandUntil = Infinity;
   try {
     const attempts = await records.read();
-    if (attempts === 'done') return { ran: false, reason: 'done' };
+    if (attempts === 'done') return { outcome: 'done' };
     const result = await runAttempt(plan, records, lock.lease, attempts.count + 1);
     const isDone = 'isDone' in result ? result.isDone : result.outcome === 'ran';
     if (isDone) addToHistory(plan, 'success by hand');
-    if ('error' in result) throw result.error;
-    if (result.outcome !== 'ran') return { ran: false, reason: result.outcome };
-    return { ran: true, value: result.value };
+    return result;
   } finally {
     plan.heldByHandUntil = clock.wall();
     await lock.release();

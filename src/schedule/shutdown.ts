@@ -23,6 +23,24 @@ export class Shutdown {
     task.then(forget, forget);
   }
 
+  /**
+   * Makes `stop` wait for a call of the application, and returns the promise for that caller. `track` would hide a
+   * rejection that the caller ignores, and its listener would keep the caller out of an error's stack.
+   */
+  async trackCall<T>(call: Promise<T>): Promise<T> {
+    let end = () => {};
+    this.track(
+      new Promise<void>((resolve) => {
+        end = resolve;
+      }),
+    );
+    try {
+      return await call;
+    } finally {
+      end();
+    }
+  }
+
   /** Resolves when all tasks have ended. A body that is running has `wait` milliseconds before its signal aborts. */
   async stop(wait: number, reason?: unknown): Promise<void> {
     this.#stopping.abort(reason);

@@ -1,0 +1,183 @@
+/** The stack of a `StoreError` names the function of the application that has awaited the call. */
+import assert from 'node:assert/strict';
+import { after, beforeEach, type TestContext, test } from 'node:test';
+import { pause } from '../../../src/base/clock.js';
+import { doneToken } from '../../../src/base/names.js';
+import {
+  acquire,
+  acquireAll,
+  adopt,
+  type LockStore,
+  lead,
+  locked,
+  once,
+  StoreError,
+  subscribe,
+  tryAcquire,
+  tryAcquireAll,
+} from '../../../src/index.js';
+import { schedule } from '../../../src/schedule/index.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+import { never } from '../../support/scripted-store.js';
+
+type Call = () => Promise<unknown>;
+
+const clock = useFakeClock();
+const published = new Set<Error>();
+after(subscribe('store-error', ({ error }) => published.add(error)));
+let store: LockStore;
+/** Runs before each request, which fails if it rejects. */
+let fault: ((token: string) => unknown) | undefined;
+
+beforeEach(() => {
+  const memory = new MemoryStore();
+  const arrive = (token: string) => pause(1).then(() => fault?.(token));
+  fault = undefined;
+  store = {
+    acquire: (name, token, ttl) => arrive(token).then(() => memory.acquire(name, token, ttl)),
+    extend: (name, token, ttl) => arrive(token).then(() => memory.extend(name, token, ttl)),
+    release: (name, token) => arrive(token).then(() => memory.release(name, token)),
+  };
+});
+
+const down = () => Promise.reject(new Error('connection refused'));
+const nothing = () => {};
+
+async function importPrices(call: Call): Promise<void> {
+  await call();
+}
+
+const errorOf = (call: Call): Promise<StoreError> =>
+  clock.passing(
+    importPrices(call).then(
+      () => assert.fail('it has succeeded'),
+      (error) => error,
+    ),
+  );
+
+async function assertNamesCaller(call: Call): Promise<StoreError> {
+  const error = await errorOf(call);
+  assert.ok(error.stack?.startsWith(`StoreError: ${error.message}\n`), error.stack);
+  assert.match(`${error.stack}`, /at async importPrices /);
+  return error;
+}
+
+function jobOf(t: TestContext, body: () => void, signal?: AbortSignal) {
+  const job = schedule(store, 'job', '@yearly', body, { catchUp: 0, onError: nothing, signal });
+  t.after(() => void job.stop());
+  return job;
+}
+
+const ticket = { name: 'x', token: 'a'.repeat(32), ttl: 30_000 };
+const calls: Record<
+  string,
+  (options: { signal?: AbortSignal }, t: TestContext) => Promise<unknown>
+> = {
+  tryAcquire: (options) => tryAcquire(store, 'x', options),
+  acquire: (options) => acquire(store, 'x', options),
+  'acquire with waitForStore': (options) =>
+    acquire(store, 'x', { ...options, wait: '8s', waitForStore: true }),
+  tryAcquireAll: (options) => tryAcquireAll(store, ['x', 'y'], options),
+  acquireAll: (options) => acquireAll(store, ['x', 'y'], options),
+  locked: (options) => locked(store, 'x', nothing, options),
+  once: (options) => once(store, 'x', 'p', nothing, options),
+  adopt: (options) => adopt(store, ticket, options),
+  'job.run': ({ signal }, t) => jobOf(t, nothing, signal).run(),
+};
+
+for (const [what, how] of Object.entries({ fails: down, 'is silent': () => never })) {
+  for (const [name, call] of Object.entries(calls)) {
+    test(`${name} names its caller if the store ${what}`, async (t) => {
+      fault = how;
+      assert.ok(published.has(await assertNamesCaller(() => call({}, t))));
+    });
+  }
+
+  for (const method of ['extend', 'release'] as const) {
+    test(`${method} of one or several leases names its caller if the store ${what}`, async () => {
+      const taken = Promise.all([acquire(store, 'x'), acquireAll(store, ['y', 'z'])]);
+      for (const lease of await clock.passing(taken)) {
+        fault = how;
+        await assertNamesCaller(() => lease[method]());
+      }
+    });
+  }
+}
+
+test('a wait that ends before the first answer names its caller', async () => {
+  fault = () => never;
+  await assertNamesCaller(() => acquire(store, 'x', { wait: 100 }));
+});
+
+test('once and job.run name their caller if the finished work cannot be recorded', async (t) => {
+  const body = () => {
+    fault = (token) => token === doneToken && down();
+  };
+  for (const call of [() => once(store, 'x', 'p', body), () => jobOf(t, body).run()]) {
+    fault = undefined;
+    assert.match((await assertNamesCaller(call)).message, /^The work was done/);
+  }
+});
+
+test('callers that share a failed attempt each get their own stack, and the same cause', async () => {
+  fault = down;
+  const callers = [
+    async function sendMail() {
+      await acquire(store, 'x');
+    },
+    async function writeReport() {
+      await acquire(store, 'x');
+    },
+  ];
+  const [first, second] = await clock.passing(
+    Promise.all(callers.map((caller) => caller().catch((error) => error))),
+  );
+  const named = [first, second].map(({ stack }) => stack.match(/sendMail|writeReport/g));
+  assert.deepEqual(named, [['sendMail'], ['writeReport']]);
+  assert.ok(published.has(first));
+  assert.deepEqual(second, first);
+  assert.equal(second.cause, first.cause);
+});
+
+test('a second release rejects with the same error, and leaves its stack alone', async () => {
+  const lease = await clock.passing(acquire(store, 'x'));
+  fault = down;
+  const error = await errorOf(() => lease.release());
+  const { stack } = error;
+  await assert.rejects(lease.release(), (again) => again === error && error.stack === stack);
+});
+
+test('a listener may freeze the error', async (t) => {
+  const lease = await clock.passing(acquire(store, 'y'));
+  t.after(subscribe('store-error', ({ error }) => Object.freeze(error)));
+  fault = down;
+  await assertNamesCaller(() => acquire(store, 'x'));
+  assert.ok((await errorOf(() => lease.release())) instanceof StoreError);
+});
+
+async function assertUntouched(call: (own: StoreError) => Promise<unknown>): Promise<void> {
+  const own = new StoreError('of the application', { lock: 'other', operation: 'acquire' });
+  const { stack } = own;
+  assert.equal(await errorOf(() => call(own)), own);
+  assert.equal(own.stack, stack);
+}
+
+for (const [name, call] of Object.entries(calls)) {
+  test(`${name} leaves the reason of its signal untouched`, (t) =>
+    assertUntouched((own) => {
+      const abort = new AbortController();
+      fault = () => abort.abort(own);
+      return call({ signal: abort.signal }, t);
+    }));
+}
+
+test('the error of a body stays untouched', async (t) => {
+  const throwing = (own: Error) => () => {
+    throw own;
+  };
+  await assertUntouched((own) => locked(store, 'x', throwing(own)));
+  await assertUntouched((own) => once(store, 'x', 'p', throwing(own)));
+  await assertUntouched((own) => lead(store, 'x', throwing(own)));
+  await assertUntouched((own) => jobOf(t, throwing(own)).run());
+});
