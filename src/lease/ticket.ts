@@ -22,6 +22,11 @@ export interface LeaseTicket {
 /** Checks a ticket. No message quotes the token, which is a secret. */
 export function readTicket(ticket: LeaseTicket): LeaseTicket {
   const { name, token, ttl, fence, limit = 1 } = ticket ?? {};
+  if (token === undefined) {
+    throw new TypeError(
+      'The token in the ticket is missing: adopt needs the object that lease.handOver() returns, not the JSON of a lease',
+    );
+  }
   const lock = lockNamed(name);
   const must = requirements(lock);
   const isToken = typeof token === 'string' && /^[0-9a-f]{32}$/.test(token);

@@ -2,7 +2,14 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { pause } from '../../../src/base/clock.js';
-import { acquire, adopt, LeaseLostError, type LockStore, tryAcquire } from '../../../src/index.js';
+import {
+  acquire,
+  acquireAll,
+  adopt,
+  LeaseLostError,
+  type LockStore,
+  tryAcquire,
+} from '../../../src/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { altered, assertFree, assertTaken, thief } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';
@@ -86,6 +93,26 @@ describe('a lease that is handed over', () => {
       await assert.rejects(adopt(other, ticket as never), TypeError);
     }
     await assert.rejects(adopt(other, { ...wrong, ttl: 0 }), RangeError);
+  });
+});
+
+describe('the JSON of a lease, and of several', () => {
+  test('has what the console shows, and no token', async () => {
+    await using leases = await acquireAll(store, ['a', 'b']);
+    const [a, b] = [...leases].map(({ name, fence }) => ({
+      name,
+      state: 'held',
+      remaining: 29_698,
+      fence,
+    }));
+    assert.deepEqual(sent({ lease: leases.of('a'), leases }), { lease: a, leases: [a, b] });
+  });
+
+  test('is refused by adopt, which points to handOver', async () => {
+    await using leases = await acquireAll(store, ['a', 'b']);
+    for (const json of sent([leases.of('a'), leases])) {
+      await assert.rejects(adopt(other, json as never), /^TypeError: .*lease\.handOver\(\)/);
+    }
   });
 });
 
