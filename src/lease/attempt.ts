@@ -6,6 +6,7 @@ import { withdrawn } from './admission.js';
 import { HeldLease } from './lease.js';
 import type { ResolvedOptions } from './options.js';
 import { type Lock, LockRequest } from './request.js';
+import { allowRetries } from './retry-throttle.js';
 import { storeError } from './store-errors.js';
 import { newToken } from './token.js';
 
@@ -44,6 +45,7 @@ export async function attempt(
   const start = now();
   try {
     const answer = await request.attempt(signal, isWanted);
+    allowRetries(lock.store);
     if (answer.granted) {
       request.fence = answer.fence;
       return granted(request, request.sentAt, options, wanted ?? start);
