@@ -1,14 +1,14 @@
 /** Tells a user what to write instead of an option from another scheduler. */
 import { type Adviser, type Answers, adviceOn, answerTo } from '../base/guesses.js';
 
-const jobOptions: Answers = {
+export const jobOptions: Answers = {
   attempts: 'attempts retries retryCount acquireAttemptsLimit',
   retryDelay: 'retryDelay backoff retryInterval retryJitter',
   maxHold: 'timeout',
   timeZone: 'tz utcOffset',
 };
 
-const remedies: Answers = {
+export const remedies: Answers = {
   'Leave it out: schedule runs a job on one server, and a run waits for the lock of the previous one':
     'noOverlap waitForCompletion distributed',
   'To run a job right away, call job.run()': 'runOnInit immediately',

@@ -33,7 +33,7 @@ test('the hints for retries name both wait and waitForStore', async () => {
   const guesses = 'retries retryCount retryDelay retryJitter backoff acquireAttemptsLimit';
   for (const guess of guesses.split(' ')) {
     await assert.rejects(acquire(store, 'a', guessed(guess)), hint);
-    await assert.rejects(tryAcquire(store, 'a', guessed(guess)), hint);
+    await assert.rejects(tryAcquire(store, 'a', guessed(guess)), /acquire with "waitForStore"\.$/);
     if (guess === 'retryDelay') continue;
     assert.throws(() => scheduleWith(guessed(guess)), /Did you mean "(attempts|retryDelay)"\?$/);
   }
@@ -43,7 +43,6 @@ test('the hints for retries name both wait and waitForStore', async () => {
 test('a guess that contains an option gets that option as its hint', async () => {
   const meanings = {
     lockTTL: 'ttl',
-    autoRenew: 'renew',
     maxWait: 'wait',
     abortSignal: 'signal',
     max_hold: 'maxHold',
@@ -55,6 +54,13 @@ test('a guess that contains an option gets that option as its hint', async () =>
     );
   }
   assert.throws(() => scheduleWith(guessed('maxAttempts')), /Did you mean "attempts"\?$/);
+});
+
+test('renew is suggested for a boolean, but not for a time', async () => {
+  await assert.rejects(acquire(store, 'a', { autoRenew: false } as object), /Did you mean "renew"/);
+  for (const guess of ['renewEvery', 'renewPeriod', 'renewMs', 'autoRenewAfter']) {
+    await assert.rejects(acquire(store, 'a', guessed(guess)), /Leave it out: Dlock renews/);
+  }
 });
 
 test('a guess that ends with a unit also learns the unit of the right option', async () => {
