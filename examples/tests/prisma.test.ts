@@ -8,6 +8,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { inspect } from 'node:util';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { once, tryAcquire } from 'dlock-js';
 import { PostgresStore, schema } from 'dlock-js/postgres';
@@ -109,4 +110,14 @@ test('the store recognises errors of the server that Prisma wraps', async () => 
   );
   assert.equal(attempts.filter(Boolean).length, 1);
   await strict.$disconnect();
+});
+
+test('the error for a refused login has no password', async (t) => {
+  const url = Object.assign(new URL(own.url), { username: 'stranger', password: 'made-up-sesame' });
+  const stranger = new PrismaClient({ adapter: new PrismaPg({ connectionString: url.href }) });
+  t.after(() => stranger.$disconnect());
+  const error = await tryAcquire(storeOver(stranger), 'a').catch((error) => error);
+  const shown = inspect(error, { depth: null, showHidden: true, maxStringLength: null });
+  assert.match(shown, /^StoreError.*stranger/s);
+  assert.ok(!shown.includes(url.password), shown);
 });

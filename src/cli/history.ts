@@ -1,6 +1,6 @@
 /** Records the last success or the last failure of `dlock --once`, in the same way as `schedule` does. */
 import { reasonOf } from '../base/errors.js';
-import { textWithoutTokens } from '../base/hidden-tokens.js';
+import { textWithoutSecrets } from '../base/hidden-secrets.js';
 import { doneToken } from '../base/names.js';
 import { within } from '../base/time-limit.js';
 import type { LockStore } from '../index.js';
@@ -20,7 +20,7 @@ export async function addToHistory(
   const request = [lastRecord(name, what), doneToken, historyLife(store)] as const;
   const write = async () => (await store.extend(...request)) || store.acquire(...request);
   await within(limit, 'no answer', write()).catch((error) => {
-    const reason = textWithoutTokens(reasonOf(error));
+    const reason = textWithoutSecrets(reasonOf(error));
     reporter.tell('info', `this ${what} could not be recorded for --status (${reason})`);
   });
 }

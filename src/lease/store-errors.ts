@@ -1,7 +1,7 @@
 /** Builds the errors for requests that failed or got no answer. */
 import { type Operation, reasonOf, StoreError } from '../base/errors.js';
 import { publish, type Subject } from '../base/events.js';
-import { withoutTokens } from '../base/hidden-tokens.js';
+import { withoutSecrets } from '../base/hidden-secrets.js';
 import { lockNamed, partsOf } from '../base/names.js';
 import type { LockStore } from '../store.js';
 import { NotSent } from './admission.js';
@@ -27,8 +27,8 @@ function obstacleOf(store: LockStore): string | undefined {
 
 /** The error for a failed request. Also publishes it as an event. */
 export function storeError(subject: Subject, operation: Operation, cause: unknown): StoreError {
-  // The search for tokens is too costly for an overload, in which most requests are not sent.
-  const reason = cause instanceof NotSent ? cause : withoutTokens(cause, subject.token);
+  // The search for secrets is too costly for an overload, in which most requests are not sent.
+  const reason = cause instanceof NotSent ? cause : withoutSecrets(cause, subject.token);
   const error = storeErrorOf(subject.name, operation, reason);
   publish('store-error', subject, () => ({ operation, error }));
   return error;

@@ -1,36 +1,38 @@
 /**
- * Keeps tokens out of errors: a person who reads a token in a log can release its lock. Clients put the request that
- * failed into the message, the stack, and fields such as `command.args`, `sql`, `parameters` or `path`. Servers quote
- * rows, which have the tokens of other holders, too.
+ * Keeps tokens and credentials out of errors. A person who reads a token in a log can release its lock. Clients put the
+ * request that failed into the message, the stack, and fields such as `command.args`, `sql`, `parameters` or `path`.
+ * Servers quote rows, which have the tokens of other holders, too.
  */
+import { fieldWithoutCredentials, textWithoutCredentials } from './credentials.js';
 import { DlockError } from './errors.js';
 
 /** How many of a token's 32 hexadecimal digits stay visible. Events show the same number. */
 const shownDigits = 8;
 
 /**
- * Shortens each token in a text.
+ * Shortens each token in a text, and hides credentials.
  *
  * @param own the token of the request. It is also found if a client or a server has cut off its end.
  */
-export function textWithoutTokens(text: string, own = ''): string {
-  return text.replace(/[0-9a-f]{9,}/g, (digits) => {
+export function textWithoutSecrets(text: string, own = ''): string {
+  return textWithoutCredentials(text).replace(/[0-9a-f]{9,}/g, (digits) => {
     const isToken = digits.length === 32 || (own && digits.includes(own.slice(0, shownDigits + 1)));
     return isToken ? `${digits.slice(0, shownDigits)}...` : digits;
   });
 }
 
 /**
- * Returns the error itself if it has no token. Otherwise returns a copy of the same class with shortened tokens, since
+ * Returns the error itself if it has no secret. Otherwise returns a copy of the same class without them, since
  * the client may still use the error's fields, and some are read-only.
  *
  * It looks into errors, arrays and plain objects, but not into other instances, such as the socket of a client.
  */
-export function withoutTokens(error: unknown, own?: string): unknown {
-  const hasToken = (start: unknown) => {
+export function withoutSecrets(error: unknown, own?: string): unknown {
+  const hasSecret = (start: unknown) => {
     const parts = new Set([start]);
     for (const part of parts) {
-      if (typeof part === 'string' && textWithoutTokens(part, own) !== part) return true;
+      if (typeof part === 'string' && textWithoutSecrets(part, own) !== part) return true;
+      if (fieldWithoutCredentials(part)) return true;
       for (const [, { value }] of fieldsOf(part)) parts.add(value);
     }
     return false;
@@ -38,8 +40,10 @@ export function withoutTokens(error: unknown, own?: string): unknown {
   /** The copies made so far, by their originals, since causes may refer to each other. */
   const copies = new Map<unknown, object>();
   const clean = (part: unknown): unknown => {
-    if (typeof part === 'string') return textWithoutTokens(part, own);
-    if (copies.has(part) || !hasToken(part)) return copies.get(part) ?? part;
+    if (typeof part === 'string') return textWithoutSecrets(part, own);
+    const replacement = fieldWithoutCredentials(part);
+    if (replacement) return replacement;
+    if (copies.has(part) || !hasSecret(part)) return copies.get(part) ?? part;
     const blank = isError(part) ? new Error() : Array.isArray(part) ? [] : {};
     const copy = Object.setPrototypeOf(blank, Object.getPrototypeOf(part));
     copies.set(part, copy);
@@ -62,7 +66,7 @@ function isError(value: unknown): value is Error {
 }
 
 /**
- * The fields to search for tokens. Dlock's own errors are skipped: they contain no tokens, and the name of their lock
+ * The fields to search for secrets. Dlock's own errors are skipped: they contain none, and the name of their lock
  * may look like a token.
  */
 function fieldsOf(value: unknown): [PropertyKey, PropertyDescriptor][] {
