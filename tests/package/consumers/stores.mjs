@@ -112,7 +112,12 @@ async function useByTwo(store, other, name) {
 }
 
 async function useInOutage(store, name) {
-  await assert.rejects(tryAcquire(store, name), (error) => {
+  async function importPrices() {
+    await tryAcquire(store, name);
+  }
+  await assert.rejects(importPrices, (error) => {
+    assert.ok(error.stack.startsWith(`StoreError: ${error.message}`), error.stack);
+    assert.match(error.stack, /importPrices/);
     assert.ok(error instanceof StoreError);
     assert.equal(error.code, 'ERR_DLOCK_STORE');
     assert.ok(error.cause instanceof Error, 'without its cause');
