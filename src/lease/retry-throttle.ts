@@ -8,20 +8,34 @@ import type { LockStore } from '../store.js';
 /** The least time between two retries on one store, in milliseconds. It is shorter than the pauses of a single call. */
 const retryInterval = 50;
 
-/** The stores that have answered no attempt since a failure, with the time of their last retry. */
-const throttles = new WeakMap<LockStore, { retriedAt: number }>();
+/** Applies to the calls that have failed since their store last answered an attempt. */
+class Throttle {
+  readonly #end = new AbortController();
+  /** Aborts when all these calls may try again. */
+  readonly lifted: AbortSignal = this.#end.signal;
+  #retriedAt = -Infinity;
 
-/** Notes that a call has failed. The returned function tells whether it may try again now, and counts that try. */
-export function throttleRetry(store: LockStore): () => boolean {
-  const throttle = throttles.get(store) ?? { retriedAt: -Infinity };
-  throttles.set(store, throttle);
-  return () => {
-    if (throttles.get(store) !== throttle) return true;
+  /** Returns false if another call has just had its turn. */
+  takeTurn(): boolean {
     // The clock goes back when a test stops following fake timers.
-    if (Math.abs(clock.monotonic() - throttle.retriedAt) < retryInterval) return false;
-    throttle.retriedAt = clock.monotonic();
+    const isTooSoon = Math.abs(clock.monotonic() - this.#retriedAt) < retryInterval;
+    if (isTooSoon && !this.lifted.aborted) return false;
+    this.#retriedAt = clock.monotonic();
     return true;
-  };
+  }
+
+  lift(): void {
+    this.#end.abort();
+  }
+}
+
+const throttles = new WeakMap<LockStore, Throttle>();
+
+/** The throttle for a call that has just failed. */
+export function throttleOf(store: LockStore): Throttle {
+  const throttle = throttles.get(store) ?? new Throttle();
+  throttles.set(store, throttle);
+  return throttle;
 }
 
 /**
@@ -29,5 +43,6 @@ export function throttleRetry(store: LockStore): () => boolean {
  * answer to a release does not count: a full or read-only Redis still gives that.
  */
 export function allowRetries(store: LockStore): void {
+  throttles.get(store)?.lift();
   throttles.delete(store);
 }
