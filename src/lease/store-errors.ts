@@ -1,14 +1,15 @@
 /** Builds the errors for requests that failed or got no answer. */
 import { type Operation, reasonOf, StoreError } from '../base/errors.js';
 import { publish, type Subject } from '../base/events.js';
-import { withoutSecrets } from '../base/hidden-secrets.js';
+import { textWithoutSecrets, withoutSecrets } from '../base/hidden-secrets.js';
 import { lockNamed, partsOf } from '../base/names.js';
 import type { LockStore } from '../store.js';
 import { NotSent } from './admission.js';
 
 export function noAnswer(store: LockStore, timeout: number): Error {
   const known = obstacleOf(store);
-  return new Error(`no answer within ${Math.ceil(timeout)} ms${known ? `; ${known}` : ''}`);
+  const why = known ? textWithoutSecrets(`; ${known}`) : '';
+  return new Error(`no answer within ${Math.ceil(timeout)} ms${why}`);
 }
 
 /**

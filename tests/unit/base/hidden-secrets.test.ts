@@ -5,7 +5,7 @@ import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { AcquireTimeoutError } from '../../../src/base/errors.js';
 import { textWithoutSecrets, withoutSecrets } from '../../../src/base/hidden-secrets.js';
-import { tryAcquire } from '../../../src/index.js';
+import { acquire, tryAcquire } from '../../../src/index.js';
 import { QuorumStore } from '../../../src/stores/quorum/index.js';
 
 const token = '0123456789abcdef0123456789abcdef';
@@ -92,4 +92,16 @@ test('the message of a quorum keeps the answers that follow a quoted password', 
     return { acquire: fail, extend: fail, release: fail };
   });
   await assert.rejects(tryAcquire(new QuorumStore(members), 'x'), /with: \*{3}; store 2: refused/);
+});
+
+test("a wait that runs out hides a password in the store's obstacle", async () => {
+  const no = async () => false;
+  const store = {
+    acquire: () => new Promise<never>(() => {}),
+    extend: no,
+    release: no,
+    obstacle: 'cannot reach redis://app:sesame@host',
+    timeout: 500,
+  };
+  await assert.rejects(acquire(store, 'x', { wait: 1 }), /redis:\/\/app:\*{3}@host$/);
 });
