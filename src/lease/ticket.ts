@@ -24,7 +24,7 @@ export function readTicket(ticket: LeaseTicket): LeaseTicket {
   const { name, token, ttl, fence, limit = 1 } = ticket ?? {};
   if (token === undefined) {
     throw new TypeError(
-      'The token in the ticket is missing: adopt needs the object that lease.handOver() returns, not the JSON of a lease',
+      'The token in the ticket is missing: adopt needs the object that lease.handOver() returns, not a string or the JSON of a lease',
     );
   }
   const lock = lockNamed(name);

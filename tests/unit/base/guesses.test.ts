@@ -37,7 +37,9 @@ test('the hints for retries name both wait and waitForStore', async () => {
     if (guess === 'retryDelay') continue;
     assert.throws(() => scheduleWith(guessed(guess)), /Did you mean "(attempts|retryDelay)"\?$/);
   }
-  assert.throws(() => scheduleWith(guessed('waitForStore')), /Leave it out: a job always/);
+  for (const guess of ['waitForStore', 'waitForStoreMs']) {
+    assert.throws(() => scheduleWith(guessed(guess)), /Leave it out: a job always/);
+  }
 });
 
 test('a guess that contains an option gets that option as its hint', async () => {
@@ -57,7 +59,9 @@ test('a guess that contains an option gets that option as its hint', async () =>
 });
 
 test('renew is suggested for a boolean, but not for a time', async () => {
-  await assert.rejects(acquire(store, 'a', { autoRenew: false } as object), /Did you mean "renew"/);
+  for (const autoRenew of [false, true, 0, 1, 'false']) {
+    await assert.rejects(acquire(store, 'a', { autoRenew } as object), /Did you mean "renew"/);
+  }
   for (const guess of ['renewEvery', 'renewPeriod', 'renewMs', 'autoRenewAfter']) {
     await assert.rejects(acquire(store, 'a', guessed(guess)), /Leave it out: Dlock renews/);
   }
