@@ -62,6 +62,9 @@ test('renew is suggested for a boolean, but not for a time', async () => {
   for (const autoRenew of [false, true, 0, 1, 'false']) {
     await assert.rejects(acquire(store, 'a', { autoRenew } as object), /Did you mean "renew"/);
   }
+  for (const options of [{ renewSeconds: 1 }, { renewAfter: '5000' }, { renewRatio: 0.5 }]) {
+    await assert.rejects(acquire(store, 'a', options as object), /^TypeError: (?!.*mean "renew")/);
+  }
   for (const guess of ['renewEvery', 'renewPeriod', 'renewMs', 'autoRenewAfter']) {
     await assert.rejects(acquire(store, 'a', guessed(guess)), /Leave it out: Dlock renews/);
   }
