@@ -9,6 +9,7 @@ const quotes = [
   /(\b(?:auth|hello)['`], with args beginning with: )['`][^\n]*/gi,
   // AWS quotes the headers of a request whose signature it refuses.
   /(x-amz-security-token:|AWS4-HMAC-SHA256 Credential=) *[^\s,]+/gi,
+  // Clients quote the URL of a server, with its password.
   /(:\/\/[^\s/:]*:)[^\s/]+(?=@)/g,
 ];
 

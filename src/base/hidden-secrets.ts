@@ -22,7 +22,7 @@ export function textWithoutSecrets(text: string, own = ''): string {
 }
 
 /**
- * Returns the error itself if it has no secret. Otherwise returns a copy of the same class without them, since
+ * Returns the error itself if it has no secrets. Otherwise returns a copy of the same class without them, since
  * the client may still use the error's fields, and some are read-only.
  *
  * It looks into errors, arrays and plain objects, but not into other instances, such as the socket of a client.

@@ -142,7 +142,7 @@ export class Requests {
     }
     return this.#collection
       .updateOne(filter, change, { ...plainValues, session })
-      .catch(throwWithoutSecrets);
+      .catch(throwWithoutTokens);
   }
 
   watch(pipeline: object[]): Stream {
@@ -169,7 +169,7 @@ export class Requests {
         signal.throwIfAborted();
         return send({ ...writing, maxTimeMS, signal });
       }),
-    ).catch(throwWithoutSecrets);
+    ).catch(throwWithoutTokens);
   }
 
   /**
@@ -191,7 +191,7 @@ export class Requests {
 }
 
 /** If a permission is missing, the server quotes the whole command. Its tokens must not reach a log. */
-function throwWithoutSecrets(error: unknown): never {
+function throwWithoutTokens(error: unknown): never {
   const { name, code, codeName, message } = Object(error);
   if (code !== unauthorized) throw error;
   throw Object.assign(new Error(message.replace(/, .*/s, ', ... }')), { name, code, codeName });

@@ -55,6 +55,7 @@ test('a guess that contains an option gets that option as its hint', async () =>
       new RegExp(`Did you mean "${meant}"\\?$`),
     );
   }
+  assert.throws(() => scheduleWith(guessed('retryWait')), /Did you mean "wait"\?$/);
   assert.throws(() => scheduleWith(guessed('maxAttempts')), /Did you mean "attempts"\?$/);
 });
 

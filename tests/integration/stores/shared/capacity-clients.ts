@@ -11,9 +11,7 @@ import { PostgresStore, schema } from 'dlock-js/postgres';
 import { QuorumStore } from 'dlock-js/quorum';
 import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
-import * as ioredis6 from 'ioredis';
-import * as ioredis5 from 'ioredis5';
-import * as iovalkey from 'iovalkey';
+import type * as ioredis6 from 'ioredis';
 import * as mariadb from 'mariadb';
 import { MemcacheClient } from 'memcache-client';
 import { MongoClient } from 'mongodb';
@@ -23,10 +21,9 @@ import { Client, Pool } from 'pg';
 import postgres3 from 'postgres';
 import postgres4 from 'postgres4';
 import * as redis6 from 'redis';
-import * as redis4 from 'redis4';
-import * as redis5 from 'redis5';
 import { openGlide } from '../../../support/glide.js';
 import { localConfig } from '../../../support/servers/dynamodb.js';
+import { allIoredis, allNodeRedis, nodeRedis5And6 } from './redis-libraries.js';
 
 interface SharedClient {
   readonly store: LockStore;
@@ -56,14 +53,6 @@ const patientGlide = {
 };
 const limited = { commandsQueueMaxLength: 100 };
 const times = (length: number, call: () => unknown) => Promise.all(Array.from({ length }, call));
-
-const nodeRedis5And6 = { 'node-redis 6': redis6, 'node-redis 5': redis5 as never };
-const allNodeRedis = { ...nodeRedis5And6, 'node-redis 4': redis4 as never };
-const allIoredis = {
-  'ioredis 6': ioredis6,
-  'ioredis 5': ioredis5 as never,
-  iovalkey: iovalkey as never,
-};
 
 /** One row for each version of a library. */
 function each<Library>(

@@ -15,9 +15,8 @@ import { PostgresStore } from 'dlock-js/postgres';
 import { QuorumStore } from 'dlock-js/quorum';
 import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
-import * as ioredis6 from 'ioredis';
+import type * as ioredis6 from 'ioredis';
 import * as ioredis5 from 'ioredis5';
-import * as iovalkey from 'iovalkey';
 import createKnex from 'knex';
 import { CompiledQuery, Kysely, MysqlDialect, PostgresDialect } from 'kysely';
 import * as mariadb from 'mariadb';
@@ -29,12 +28,11 @@ import { Pool } from 'pg';
 import postgres3 from 'postgres';
 import postgres4 from 'postgres4';
 import * as redis6 from 'redis';
-import * as redis4 from 'redis4';
-import * as redis5 from 'redis5';
 import { Sequelize } from 'sequelize';
 import { DataSource } from 'typeorm';
 import { openGlide } from '../../../support/glide.js';
 import { mysqlRecipe, postgresRecipe } from '../../docs/orm-recipes.js';
+import { allIoredis, allNodeRedis, nodeRedis5And6 } from './redis-libraries.js';
 
 type Opened = [store: LockStore, close: () => unknown];
 export type Clients = Record<string, (url: URL) => Opened | Promise<Opened>>;
@@ -52,14 +50,6 @@ function each<Library>(
     Object.entries(versions).map(([name, library]) => [name, (url) => open(library, url)]),
   );
 }
-
-const nodeRedis5And6 = { 'node-redis 6': redis6, 'node-redis 5': redis5 as never };
-const allNodeRedis = { ...nodeRedis5And6, 'node-redis 4': redis4 as never };
-const allIoredis = {
-  'ioredis 6': ioredis6,
-  'ioredis 5': ioredis5 as never,
-  iovalkey: iovalkey as never,
-};
 
 async function overNodeRedis(given: unknown): Promise<Opened> {
   const client = given as ReturnType<typeof redis6.createClient>;
