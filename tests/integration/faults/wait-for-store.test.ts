@@ -89,7 +89,8 @@ describe('Redis', { concurrency: true }, () => {
   });
 
   test('the calls outlast a failover by Sentinel, on both clients', async (t) => {
-    await using group = await startSentinelGroup(3_000);
+    // The failover must take clearly longer than `timeout`, or no request of ioredis fails.
+    await using group = await startSentinelGroup(6_000);
     const options = { timeout: 2_000 };
     const opened = [await openNodeRedis(group, options), await openIoredis(group, options)];
     t.after(() => Promise.all(opened.map(({ close }) => close())));

@@ -217,8 +217,14 @@ test('MySQL has a new password', together, async (t) => {
   );
   await refuseLater(t, clients.mysql, urlOf('mysql', server, '/app'), /Access denied/, async () => {
     await admin.query("ALTER USER app IDENTIFIED BY 'another'");
+    // Not a restart: the pool of mariadb reports only its first connection error, which must be the refusal.
+    const [rows] = await admin.query(
+      "SELECT id AS id FROM information_schema.processlist WHERE user = 'app'",
+    );
+    for (const { id } of rows as { id: number }[]) {
+      await admin.query(`KILL ${id}`).catch(({ code }) => assert.equal(code, 'ER_NO_SUCH_THREAD'));
+    }
     await admin.end();
-    await server.restart();
   });
 });
 
