@@ -13,7 +13,14 @@ export async function openNodeRedis(
   { name, sentinels }: SentinelGroup,
   options: { timeout?: number } = {},
 ): Promise<ConnectedStore> {
-  const client = createSentinel({ name, sentinelRootNodes: [...sentinels] });
+  // `destroy` misses a subscription that is still connecting. If its master has died, it would keep the process alive.
+  const reconnectStrategy = (retries: number): number | false =>
+    client.isOpen && Math.min(50 * 2 ** retries, 2_000);
+  const client = createSentinel({
+    name,
+    sentinelRootNodes: [...sentinels],
+    nodeClientOptions: { socket: { reconnectStrategy } },
+  });
   client.on('error', ignore);
   await client.connect();
   return { store: new RedisStore(client, options), close: () => client.destroy() };
