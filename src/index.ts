@@ -5,7 +5,7 @@
  */
 export { acquire, tryAcquire } from './api/acquire.js';
 export { adopt } from './api/adopt.js';
-export { acquireAll, tryAcquireAll } from './api/all.js';
+export { acquireAll, tryAcquireAll } from './api/all/index.js';
 export { lead } from './api/lead.js';
 export { locked, type Outcome } from './api/locked.js';
 export { once } from './api/once.js';

@@ -8,7 +8,7 @@
  * 4. the server that has failed last
  */
 import { clock } from '../base/clock.js';
-import { sleepUnlessAborted } from '../waiting/sleep.js';
+import { sleepUnlessAborted } from '../base/sleep.js';
 import { inTurn } from './backlog.js';
 import type { Plan } from './plan.js';
 import { ageOfLastFailure, type RunRecords } from './records.js';

@@ -2,11 +2,11 @@
 import { onAbort } from '../base/abort.js';
 import type { StoreError } from '../base/errors.js';
 import { periodLock } from '../base/names.js';
+import { sleepUnlessAborted } from '../base/sleep.js';
 import { LockRequest } from '../lease/request.js';
 import { storeErrorOf } from '../lease/store-errors.js';
 import { newToken } from '../lease/token.js';
 import type { LockStore } from '../store.js';
-import { sleepUnlessAborted } from '../waiting/sleep.js';
 import type { Plan } from './plan.js';
 import { reportError } from './report.js';
 

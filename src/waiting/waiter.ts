@@ -1,4 +1,6 @@
 /** A caller that waits for a lock. */
+
+import type { QueuedAttempt } from '../api/all/strays.js';
 import { onAbort } from '../base/abort.js';
 import { Alarm } from '../base/alarm.js';
 import { clock, type Moment, now } from '../base/clock.js';
@@ -9,7 +11,6 @@ import { type AttemptOptions, attempt, type Refusal } from '../lease/attempt.js'
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
 import type { Lock, LockRequest } from '../lease/request.js';
-import type { QueuedAttempt } from './strays.js';
 
 /**
  * How long before the end of a wait the store is asked for the last time, at most, in milliseconds. Other libraries

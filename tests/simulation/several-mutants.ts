@@ -4,25 +4,25 @@ import type { Mutant } from './core.js';
 export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll takes its locks in the order of the caller',
-    file: 'api/all.ts',
+    file: 'api/all/index.ts',
     text: 'names: distinct.sort(), options',
     replacement: 'names: distinct, options',
   },
   {
     name: 'acquireAll takes a lock twice if it is named twice',
-    file: 'api/all.ts',
+    file: 'api/all/index.ts',
     text: 'const distinct = [...new Set(names)];',
     replacement: 'const distinct = [...names];',
   },
   {
     name: 'acquireAll does not release the locks that it got before it failed',
-    file: 'api/all.ts',
+    file: 'api/all/index.ts',
     text: '    for (const lease of taken) lease.discard();\n',
     replacement: '',
   },
   {
     name: 'acquireAll returns although one of its locks was lost meanwhile',
-    file: 'api/all.ts',
+    file: 'api/all/index.ts',
     text: '    for (const lease of taken) if (!lease.held) throw lostMeanwhile(lease);\n',
     replacement: '',
   },
@@ -34,19 +34,19 @@ export const severalMutants: readonly Mutant[] = [
   },
   {
     name: 'acquireAll keeps its abort listener',
-    file: 'api/all.ts',
+    file: 'api/all/index.ts',
     text: '    stopListening?.();\n',
     replacement: '',
   },
   {
     name: 'acquireAll waits for the full time at each lock',
-    file: 'api/all.ts',
+    file: 'api/all/index.ts',
     text: 'const left = () => Math.max(0, Math.ceil(end - clock.monotonic()));',
     replacement: 'const left = () => wait;',
   },
   {
     name: 'an abort does not end the wait of acquireAll',
-    file: 'api/all.ts',
+    file: 'api/all/index.ts',
     text: 'over.abort(signal.reason)',
     replacement: '{}',
   },
@@ -128,13 +128,13 @@ export const severalMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader that sleeps between two attempts ignores an abort',
-    file: 'waiting/sleep.ts',
+    file: 'base/sleep.ts',
     text: '(signal) => signal && onAbort(signal, () => sleep.end())',
     replacement: '(signal) => signal && (() => {})',
   },
   {
     name: 'a leader that sleeps between two attempts leaves its abort listener',
-    file: 'waiting/sleep.ts',
+    file: 'base/sleep.ts',
     text: '  for (const stopListening of listeners) stopListening?.();\n',
     replacement: '',
   },

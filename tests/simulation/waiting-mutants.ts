@@ -4,7 +4,7 @@ import type { Mutant } from './core.js';
 export const waitingMutants: readonly Mutant[] = [
   {
     name: 'a process that polls has no place in the queue',
-    file: 'waiting/wake-ups.ts',
+    file: 'waiting/pacing/wake-ups.ts',
     text: 'const pollingPatience = 2_000;',
     replacement: 'const pollingPatience = undefined;',
   },
@@ -16,7 +16,7 @@ export const waitingMutants: readonly Mutant[] = [
   },
   {
     name: 'a process that polls sleeps through its turn',
-    file: 'waiting/approach.ts',
+    file: 'waiting/pacing/approach.ts',
     text: 'const longest = 250;',
     replacement: 'const longest = 2_500;',
   },

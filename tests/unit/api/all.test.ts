@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import { tryAcquire } from '../../../src/api/acquire.js';
-import { acquireAll, tryAcquireAll } from '../../../src/api/all.js';
+import { acquireAll, tryAcquireAll } from '../../../src/api/all/index.js';
 import { settled as backgroundSettled } from '../../../src/api/settled.js';
 import { pause } from '../../../src/base/clock.js';
 import { AcquireTimeoutError, LeaseLostError, StoreError } from '../../../src/base/errors.js';

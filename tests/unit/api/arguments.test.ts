@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
 import { adopt } from '../../../src/api/adopt.js';
-import { acquireAll } from '../../../src/api/all.js';
+import { acquireAll } from '../../../src/api/all/index.js';
 import { lead } from '../../../src/api/lead.js';
 import { locked } from '../../../src/api/locked.js';
 import { once } from '../../../src/api/once.js';

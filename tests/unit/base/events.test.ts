@@ -5,7 +5,7 @@ import diagnostics from 'node:diagnostics_channel';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
 import { adopt } from '../../../src/api/adopt.js';
-import { tryAcquireAll } from '../../../src/api/all.js';
+import { tryAcquireAll } from '../../../src/api/all/index.js';
 import { once } from '../../../src/api/once.js';
 import { AcquireTimeoutError, StoreError } from '../../../src/base/errors.js';
 import { type DlockEvents, publish, subscribe } from '../../../src/base/events.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
-import { acquireAll } from '../../../src/api/all.js';
+import { acquireAll } from '../../../src/api/all/index.js';
 import { locked } from '../../../src/api/locked.js';
 import { once } from '../../../src/api/once.js';
 import { settled } from '../../../src/api/settled.js';

@@ -1,10 +1,10 @@
 /** Servers with a schedule, on the test clock. They share a store that can fail, and forget everything. */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach } from 'node:test';
+import { sleepUnlessAborted } from '../../../src/base/sleep.js';
 import { type Lease, type LockStore, subscribe } from '../../../src/index.js';
 import { type ScheduledRun, type ScheduleOptions, schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { sleepUnlessAborted } from '../../../src/waiting/sleep.js';
 import { useFakeClock } from '../../support/fake-clock.js';
 import { cut } from '../../support/scripted-store.js';
 import { rememberWarnings } from '../../support/warnings.js';

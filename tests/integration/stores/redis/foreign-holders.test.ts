@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { acquire } from 'dlock-js';
 import { RedisStore } from 'dlock-js/redis';
 import { createClient } from 'redis';
-import { hasForeignHolder } from '../../../../src/waiting/foreign-polls.js';
+import { hasForeignHolder } from '../../../../src/waiting/pacing/foreign-polls.js';
 import { sharedRedis } from '../../../support/servers.js';
 
 const client = await createClient({ url: await sharedRedis() }).connect();

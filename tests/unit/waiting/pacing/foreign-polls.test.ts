@@ -1,12 +1,12 @@
 /** Waiting behind another library, whose releases notify nobody. */
 import assert from 'node:assert/strict';
 import { beforeEach, type TestContext, test } from 'node:test';
-import { acquire } from '../../../src/api/acquire.js';
-import { pause } from '../../../src/base/clock.js';
-import { foreignHolder } from '../../../src/base/names.js';
-import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { DistantStore } from '../../support/distant-store.js';
-import { useFakeClock } from '../../support/fake-clock.js';
+import { acquire } from '../../../../src/api/acquire.js';
+import { pause } from '../../../../src/base/clock.js';
+import { foreignHolder } from '../../../../src/base/names.js';
+import { MemoryStore } from '../../../../src/stores/memory/index.js';
+import { DistantStore } from '../../../support/distant-store.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
 
 const clock = useFakeClock();
 const hour = 3_600_000;

@@ -3,10 +3,10 @@
  */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
-import { acquire } from '../../../src/api/acquire.js';
-import type { Attempt, LockStore } from '../../../src/store.js';
-import { useFakeClock } from '../../support/fake-clock.js';
-import { never, ScriptedStore } from '../../support/scripted-store.js';
+import { acquire } from '../../../../src/api/acquire.js';
+import type { Attempt, LockStore } from '../../../../src/store.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
+import { never, ScriptedStore } from '../../../support/scripted-store.js';
 
 const clock = useFakeClock();
 const work = 20;

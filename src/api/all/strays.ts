@@ -3,10 +3,10 @@
  * caller's next attempt, although nobody else holds the lock. Strays are given back in the background, but there a
  * release may be delayed, or fail unnoticed.
  */
-import { pause } from '../base/clock.js';
-import type { Refusal } from '../lease/attempt.js';
-import { HeldLease } from '../lease/lease.js';
-import type { LockRequest } from '../lease/request.js';
+import { pause } from '../../base/clock.js';
+import type { Refusal } from '../../lease/attempt.js';
+import { HeldLease } from '../../lease/lease.js';
+import type { LockRequest } from '../../lease/request.js';
 
 /** Waits for the end of a try that was sent together with others, and releases it. */
 export type ReleaseTry = () => Promise<void>;

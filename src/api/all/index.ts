@@ -1,13 +1,13 @@
 /** `tryAcquireAll` and `acquireAll`: several locks, all or none. */
 
-import { onAbort } from '../base/abort.js';
-import { requirements } from '../base/arguments.js';
-import { forCaller } from '../base/caller-stacks.js';
-import { clock } from '../base/clock.js';
-import type { WithDurations } from '../base/duration.js';
-import type { StoreError } from '../base/errors.js';
-import type { HeldLease } from '../lease/lease.js';
-import { HeldLeases, type Leases } from '../lease/leases.js';
+import { onAbort } from '../../base/abort.js';
+import { requirements } from '../../base/arguments.js';
+import { forCaller } from '../../base/caller-stacks.js';
+import { clock } from '../../base/clock.js';
+import type { WithDurations } from '../../base/duration.js';
+import type { StoreError } from '../../base/errors.js';
+import type { HeldLease } from '../../lease/lease.js';
+import { HeldLeases, type Leases } from '../../lease/leases.js';
 import {
   type AcquireOptions,
   acquireOptions,
@@ -15,12 +15,12 @@ import {
   leaseOptions,
   type ResolvedOptions,
   resolveOptions,
-} from '../lease/options.js';
-import { storeError } from '../lease/store-errors.js';
-import type { LockStore } from '../store.js';
-import { JointTries } from '../waiting/joint-tries.js';
-import { throughOutages } from '../waiting/outages.js';
-import { acquireOrWait, timedOut } from './acquire.js';
+} from '../../lease/options.js';
+import { storeError } from '../../lease/store-errors.js';
+import type { LockStore } from '../../store.js';
+import { acquireOrWait, timedOut } from '../acquire.js';
+import { throughOutages } from '../outages.js';
+import { JointTries } from './joint-tries.js';
 import { acquireLaterLock } from './later-lock.js';
 
 /**

@@ -1,16 +1,16 @@
 /** Tries several locks together, for a caller of `acquireAll` that already has the locks before them. */
-import { type Moment, now } from '../base/clock.js';
-import { attempt, publishAbandoned } from '../lease/attempt.js';
-import type { HeldLease } from '../lease/lease.js';
-import { LocalLock } from '../lease/local-locks.js';
-import type { ResolvedOptions } from '../lease/options.js';
-import type { LockRequest } from '../lease/request.js';
-import type { LockStore } from '../store.js';
-import { mostTogether, takeInOrder } from './in-order.js';
-import { PendingGrant, stalledAfter } from './pending-grant.js';
-import { withDeadline } from './sleep.js';
+import { type Moment, now } from '../../base/clock.js';
+import { withDeadline } from '../../base/sleep.js';
+import { attempt, publishAbandoned } from '../../lease/attempt.js';
+import type { HeldLease } from '../../lease/lease.js';
+import { LocalLock } from '../../lease/local-locks.js';
+import type { ResolvedOptions } from '../../lease/options.js';
+import type { LockRequest } from '../../lease/request.js';
+import type { LockStore } from '../../store.js';
+import { mostTogether, takeInOrder } from '../../waiting/in-order.js';
+import { PendingGrant, stalledAfter } from '../../waiting/pending-grant.js';
+import { wasPausedSince } from '../../waiting/waiter.js';
 import type { ReleaseTry } from './strays.js';
-import { wasPausedSince } from './waiter.js';
 
 /** The tries of one call. */
 export class JointTries {

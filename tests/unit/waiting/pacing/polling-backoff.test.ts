@@ -1,10 +1,10 @@
 /** On a store without a queue, a process that has held the lock lets waiting processes go first. */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
-import { acquire } from '../../../src/api/acquire.js';
-import type { Attempt, LockStore } from '../../../src/store.js';
-import { useFakeClock } from '../../support/fake-clock.js';
-import { ScriptedStore } from '../../support/scripted-store.js';
+import { acquire } from '../../../../src/api/acquire.js';
+import type { Attempt, LockStore } from '../../../../src/store.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
+import { ScriptedStore } from '../../../support/scripted-store.js';
 
 const clock = useFakeClock();
 const granted: Attempt = { granted: true };

@@ -5,16 +5,16 @@
  * short, too (`foreign-polls.ts`).
  */
 
-import { clock } from '../base/clock.js';
-import { disposerOf } from '../base/dispose.js';
-import { growingPauses, spread } from '../base/pauses.js';
-import type { Refusal } from '../lease/attempt.js';
-import type { Lock } from '../lease/request.js';
-import type { News } from '../store.js';
+import { clock } from '../../base/clock.js';
+import { disposerOf } from '../../base/dispose.js';
+import { growingPauses, spread } from '../../base/pauses.js';
+import { Sleep } from '../../base/sleep.js';
+import type { Refusal } from '../../lease/attempt.js';
+import type { Lock } from '../../lease/request.js';
+import type { News } from '../../store.js';
 import { Approach } from './approach.js';
 import { hasForeignHolder, planForeignPoll } from './foreign-polls.js';
 import { PollingBackoff } from './polling-backoff.js';
-import { Sleep } from './sleep.js';
 
 /** The longest sleep, in milliseconds, if the store notifies this process: a notification may get lost. */
 const longestSleep = 3_000;

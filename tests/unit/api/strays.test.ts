@@ -1,6 +1,7 @@
 /** The release of attempts whose caller has left. `api/all-together.test.ts` has the cases of `acquireAll`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { releaseStrays } from '../../../src/api/all/strays.js';
 import { pause } from '../../../src/base/clock.js';
 import { withdrawn } from '../../../src/lease/admission.js';
 import { attempt } from '../../../src/lease/attempt.js';
@@ -9,7 +10,6 @@ import { leaseOptions, resolveOptions } from '../../../src/lease/options.js';
 import { LockRequest } from '../../../src/lease/request.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { thief } from '../../../src/testing/fixture.js';
-import { releaseStrays } from '../../../src/waiting/strays.js';
 import { useFakeClock } from '../../support/fake-clock.js';
 
 const clock = useFakeClock();
