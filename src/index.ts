@@ -6,6 +6,7 @@
 export { acquire, tryAcquire } from './api/acquire.js';
 export { adopt } from './api/adopt.js';
 export { acquireAll, tryAcquireAll } from './api/all/index.js';
+export type { Leases } from './api/all/leases.js';
 export { lead } from './api/lead.js';
 export { locked, type Outcome } from './api/locked.js';
 export { once } from './api/once.js';
@@ -24,7 +25,6 @@ export {
 export { type DlockEvents, type LeaseEvent, type LockEvent, subscribe } from './base/events.js';
 export { followFakeTimers } from './base/fake-timers.js';
 export type { Lease } from './lease/lease.js';
-export type { Leases } from './lease/leases.js';
 export type { AcquireOptions, LeadOptions, LeaseOptions, OnceOptions } from './lease/options.js';
 export type { LeaseTicket } from './lease/ticket.js';
 export type { Attempt, LeaseOwner, LockStore, News, Query } from './store.js';

@@ -52,13 +52,13 @@ export const severalMutants: readonly Mutant[] = [
   },
   {
     name: 'the signal of several leases reports only the loss of the first',
-    file: 'lease/leases.ts',
+    file: 'api/all/leases.ts',
     text: 'const signals = this.#leases.map(({ signal }) => signal);',
     replacement: 'const signals = this.#leases.slice(0, 1).map(({ signal }) => signal);',
   },
   {
     name: 'the loss of one lease releases the others',
-    file: 'lease/leases.ts',
+    file: 'api/all/leases.ts',
     text: '    this.#leases = leases;\n',
     replacement: `    this.#leases = leases;
     for (const { signal } of leases) signal.addEventListener('abort', () => void this.release());
@@ -66,20 +66,20 @@ export const severalMutants: readonly Mutant[] = [
   },
   {
     name: 'the release of several leases releases only the first',
-    file: 'lease/leases.ts',
+    file: 'api/all/leases.ts',
     text: 'const releases = this.#leases.map((lease) => lease.release(options));',
     replacement:
       'const releases = this.#leases.slice(0, 1).map((lease) => lease.release(options));',
   },
   {
     name: 'the release of several leases resolves to true if any of them was held',
-    file: 'lease/leases.ts',
+    file: 'api/all/leases.ts',
     text: '.every((ours) => ours)',
     replacement: '.some((ours) => ours)',
   },
   {
     name: 'the disposal of several leases disposes of only the first',
-    file: 'lease/leases.ts',
+    file: 'api/all/leases.ts',
     text: 'await Promise.all(this.#leases.map((lease) => lease[asyncDispose]()));',
     replacement: 'await this.#leases[0]?.[asyncDispose]();',
   },

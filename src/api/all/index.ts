@@ -7,7 +7,6 @@ import { clock } from '../../base/clock.js';
 import type { WithDurations } from '../../base/duration.js';
 import type { StoreError } from '../../base/errors.js';
 import type { HeldLease } from '../../lease/lease.js';
-import { HeldLeases, type Leases } from '../../lease/leases.js';
 import {
   type AcquireOptions,
   acquireOptions,
@@ -22,6 +21,7 @@ import { acquireOrWait, timedOut } from '../acquire.js';
 import { throughOutages } from '../outages.js';
 import { JointTries } from './joint-tries.js';
 import { acquireLaterLock } from './later-lock.js';
+import { HeldLeases, type Leases } from './leases.js';
 
 /**
  * Tries once to take all of the locks `names`. It takes either all of them or none.

@@ -1,6 +1,5 @@
 /** Tries several locks together, for a caller of `acquireAll` that already has the locks before them. */
 import { type Moment, now } from '../../base/clock.js';
-import { withDeadline } from '../../base/sleep.js';
 import { attempt, publishAbandoned } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import { LocalLock } from '../../lease/local-locks.js';
@@ -10,6 +9,7 @@ import type { LockStore } from '../../store.js';
 import { mostTogether, takeInOrder } from '../../waiting/in-order.js';
 import { PendingGrant, stalledAfter } from '../../waiting/pending-grant.js';
 import { wasPausedSince } from '../../waiting/waiter.js';
+import { withDeadline } from './deadline.js';
 import type { ReleaseTry } from './strays.js';
 
 /** The tries of one call. */

@@ -1,12 +1,12 @@
 /** How `acquireAll` waits for a lock while it holds earlier ones. */
 import { clock } from '../../base/clock.js';
 import { StoreError } from '../../base/errors.js';
-import { withDeadline } from '../../base/sleep.js';
 import type { HeldLease } from '../../lease/lease.js';
 import type { ResolvedOptions } from '../../lease/options.js';
 import type { Lock } from '../../lease/request.js';
 import { noAnswer, storeError } from '../../lease/store-errors.js';
 import { acquireOrWait } from '../acquire.js';
+import { withDeadline } from './deadline.js';
 import { type QueuedAttempt, type ReleaseTry, releaseStrays } from './strays.js';
 
 /**
