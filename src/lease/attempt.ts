@@ -26,8 +26,6 @@ export interface AttemptOptions {
   readonly patience?: number | undefined;
   /** False once the caller has stopped waiting. An attempt that is not sent by then rejects with `withdrawn`. */
   readonly isWanted?: () => boolean;
-  /** Gets the request before it is sent. */
-  readonly onRequest?: (request: LockRequest) => void;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -35,17 +33,43 @@ export interface AttemptOptions {
  * Asks the store for the lock, with a new token or with the token of `place`. After a failed request, its token is
  * never used again: its lock and its place in the queue are given back.
  */
-export async function attempt(
-  lock: Lock,
+export class LockAttempt {
+  readonly request: LockRequest;
+  readonly answer: Promise<HeldLease | Refusal>;
+
+  constructor(lock: Lock, options: ResolvedOptions, how: AttemptOptions = {}) {
+    this.request = new LockRequest(lock, how.place?.token ?? newToken(), options, how.patience);
+    this.answer = send(this.request, options, how);
+  }
+
+  /**
+   * Makes sure that an attempt whose caller has left holds nothing, since a release in the background may be delayed or
+   * fail unnoticed. Resolves to false if the attempt never held the lock, and rejects if the release fails.
+   */
+  async ensureReleased(): Promise<boolean> {
+    const outcome = await this.answer.catch(() => undefined);
+    if (outcome instanceof HeldLease) {
+      // A burst may still keep the lease, or be releasing it. If its lock vanished meanwhile, it would count as lost.
+      if (outcome.held) outcome.discard();
+      if (await outcome.releasing?.catch(() => false)) return true;
+    } else if (outcome || !this.request.isSent) {
+      // The token of a refused or unsent request may be the place of this process, with which the next caller asks.
+      return false;
+    }
+    await this.request.release();
+    return true;
+  }
+}
+
+async function send(
+  request: LockRequest,
   options: ResolvedOptions,
-  { wanted, place, patience, isWanted, onRequest, signal }: AttemptOptions = {},
+  { wanted, place, patience, isWanted, signal }: AttemptOptions,
 ): Promise<HeldLease | Refusal> {
-  const request = new LockRequest(lock, place?.token ?? newToken(), options, patience);
-  onRequest?.(request);
   const start = now();
   try {
     const answer = await request.attempt(signal, isWanted);
-    allowRetries(lock.store);
+    allowRetries(request.store);
     if (answer.granted) {
       request.fence = answer.fence;
       return granted(request, request.sentAt, options, wanted ?? start);
@@ -60,7 +84,7 @@ export async function attempt(
     return answer;
   } catch (error) {
     if (request.isSent || (place && error !== withdrawn)) request.giveBack();
-    if (signal?.aborted) publishAbandoned(lock.name, options, start, 'abort');
+    if (signal?.aborted) publishAbandoned(request.name, options, start, 'abort');
     throw error;
   }
 }

@@ -1,13 +1,12 @@
 /** A caller that waits for a lock. */
 
-import type { QueuedAttempt } from '../api/all/strays.js';
 import { onAbort } from '../base/abort.js';
 import { Alarm } from '../base/alarm.js';
 import { clock, type Moment, now } from '../base/clock.js';
 import { hintsOf } from '../base/connection-hints.js';
 import type { Linked } from '../base/line.js';
 import { withdrawn } from '../lease/admission.js';
-import { type AttemptOptions, attempt, type Refusal } from '../lease/attempt.js';
+import { type AttemptOptions, LockAttempt, type Refusal } from '../lease/attempt.js';
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
 import type { Lock, LockRequest } from '../lease/request.js';
@@ -35,15 +34,15 @@ export function wasPausedSince(start: Moment, { timeout }: ResolvedOptions): boo
   return now() - start > timeout + shortestPause;
 }
 
-/** What happens to a waiter. */
-export interface WaiterEvents {
-  /** The waiter's whole `wait` has passed. The listener must end the wait, or prolong it. */
+/** The local queue, as a waiter knows it. */
+export interface Queue {
+  /** The waiter's whole `wait` has passed. The queue must end the wait, or prolong it. */
   timedOut(waiter: Waiter): void;
   /** The wait has ended, with a lease, with null or with an error. */
   ended(waiter: Waiter): void;
+  /** For a wait that has ended: the place that its last attempt got, unless the queue keeps it for the next caller. */
+  placeLeftBy(waiter: Waiter): Promise<LockRequest | undefined>;
 }
-
-export type OnAttempt = (attempt: QueuedAttempt) => void;
 
 export class Waiter implements Linked<Waiter> {
   previous: Waiter | undefined;
@@ -53,11 +52,14 @@ export class Waiter implements Linked<Waiter> {
   readonly since = now();
   /** When the store is asked for this caller for the last time, by the monotonic clock. */
   readonly finalAsk: number;
-  /** Resolves to the lease, or to null if somebody else still held the lock after the whole wait. */
+  /**
+   * The lease, or null if the lock was still held after `wait`. Rejects with the reason of `signal`, with the error of
+   * an attempt, or with a StoreError if the store had not answered for this caller by then.
+   */
   readonly outcome: Promise<HeldLease | null>;
-  readonly #lock: Lock;
-  readonly #events: WaiterEvents;
-  readonly #onAttempt: OnAttempt | undefined;
+  readonly lock: Lock;
+  readonly queue: Queue;
+  lastAttempt: LockAttempt | undefined;
   readonly #waitEnd: Alarm;
   readonly #stopListening: (() => void) | undefined;
   /** Until when the wait may be prolonged for a login of the store, by the monotonic clock. */
@@ -69,12 +71,11 @@ export class Waiter implements Linked<Waiter> {
   /** Whether an attempt has failed because the process was paused, and the store has not answered promptly since. */
   #wasPaused = false;
 
-  constructor(lock: Lock, options: ResolvedOptions, events: WaiterEvents, onAttempt?: OnAttempt) {
+  constructor(lock: Lock, options: ResolvedOptions, queue: Queue) {
     const { wait, signal } = options;
-    this.#lock = lock;
+    this.lock = lock;
     this.options = options;
-    this.#events = events;
-    this.#onAttempt = onAttempt;
+    this.queue = queue;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, finalAskMargin);
     const { store } = lock;
     if (hintsOf(store)?.isResting?.()) loginEnds.set(store, clock.monotonic() + loginTime);
@@ -83,7 +84,7 @@ export class Waiter implements Linked<Waiter> {
       this.#resolve = resolve;
       this.#reject = reject;
     });
-    this.#waitEnd = new Alarm(() => events.timedOut(this), 'awaited');
+    this.#waitEnd = new Alarm(() => queue.timedOut(this), 'awaited');
     this.#waitEnd.setIn(wait);
     this.#stopListening = signal && onAbort(signal, () => this.reject(signal.reason));
   }
@@ -100,19 +101,13 @@ export class Waiter implements Linked<Waiter> {
    * lease has already expired. The caller then has to ask again. If that happens twice in a row, the store is too slow,
    * and the outcome stands.
    */
-  async attempt(how: AttemptOptions): Promise<HeldLease | Refusal | undefined> {
+  async ask(how?: AttemptOptions): Promise<HeldLease | Refusal | undefined> {
     const { options } = this;
-    let request: LockRequest | undefined;
-    const onRequest = (made: LockRequest) => {
-      request = made;
-      how.onRequest?.(made);
-    };
-    const all = { ...how, onRequest, wanted: this.since, isWanted: () => !this.#isOver };
+    const all = { ...how, wanted: this.since, isWanted: () => !this.#isOver };
     const start = now();
     try {
-      const answer = this.inContext(() => attempt(this.#lock, options, all));
-      if (request) this.#onAttempt?.({ request, answer });
-      const outcome = await answer;
+      this.lastAttempt = this.inContext(() => new LockAttempt(this.lock, options, all));
+      const outcome = await this.lastAttempt.answer;
       if (now() - start < options.ttl / 2) this.#wasPaused = false;
       if (!(outcome instanceof HeldLease) || outcome.held || this.#wasPaused) return outcome;
       outcome.discard();
@@ -149,7 +144,7 @@ export class Waiter implements Linked<Waiter> {
     this.#isOver = true;
     this.#waitEnd.cancel();
     this.#stopListening?.();
-    this.#events.ended(this);
+    this.queue.ended(this);
     settle();
     return true;
   }

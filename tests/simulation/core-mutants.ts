@@ -168,7 +168,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'all acquires have the same token',
     file: 'lease/attempt.ts',
-    text: 'place?.token ?? newToken()',
+    text: 'how.place?.token ?? newToken()',
     replacement: "'a'.repeat(32)",
   },
   {
@@ -186,8 +186,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'the last waiter of a process is served first',
     file: 'waiting/local-queue.ts',
-    text: 'await this.#serveFirst(first);',
-    replacement: 'while (first.next) first = first.next; await this.#serveFirst(first);',
+    text: 'this.#step = this.#serveFirst(first);',
+    replacement: 'while (first.next) first = first.next; this.#step = this.#serveFirst(first);',
   },
   {
     name: 'a waiter that is woken keeps sleeping',
@@ -240,7 +240,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a waiter asks with a new token each time, and never keeps its place',
     file: 'lease/attempt.ts',
-    text: 'place?.token ?? newToken()',
+    text: 'how.place?.token ?? newToken()',
     replacement: 'newToken()',
   },
   {

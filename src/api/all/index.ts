@@ -155,7 +155,7 @@ async function acquireInOrder(
       const rest = { ...terms, wait: left() };
       const lease = await (taken.length === 0
         ? acquireOrWait(lock, rest)
-        : acquireLaterLock(lock, rest, tries.releaseOf(name)));
+        : acquireLaterLock(lock, rest, tries.inDoubt(name)));
       if (!lease) return name;
       keep(lease);
     }

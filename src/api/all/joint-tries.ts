@@ -1,24 +1,23 @@
 /** Tries several locks together, for a caller of `acquireAll` that already has the locks before them. */
 import { type Moment, now } from '../../base/clock.js';
-import { attempt, publishAbandoned } from '../../lease/attempt.js';
+import { LockAttempt, publishAbandoned } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import { LocalLock } from '../../lease/local-locks.js';
 import type { ResolvedOptions } from '../../lease/options.js';
-import type { LockRequest } from '../../lease/request.js';
 import type { LockStore } from '../../store.js';
 import { mostTogether, takeInOrder } from '../../waiting/in-order.js';
 import { PendingGrant, stalledAfter } from '../../waiting/pending-grant.js';
 import { wasPausedSince } from '../../waiting/waiter.js';
 import { withDeadline } from './deadline.js';
-import type { ReleaseTry } from './strays.js';
+
+type Try = { readonly attempt: LockAttempt; readonly grant: PendingGrant };
 
 /** The tries of one call. */
 export class JointTries {
   readonly #store: LockStore;
   readonly #options: ResolvedOptions;
   /** The last group of tries, by name. */
-  #grants = new Map<string, PendingGrant>();
-  readonly #requests = new Map<string, LockRequest>();
+  #tries = new Map<string, Try>();
   /** Whether the caller takes its remaining locks one at a time. */
   #isSerial: boolean;
 
@@ -54,7 +53,8 @@ export class JointTries {
   ): Promise<void> {
     const { signal } = this.#options;
     const start = now();
-    this.#grants = new Map(names.map((name) => [name, this.#try(name, start)]));
+    this.#tries = new Map(names.map((name) => [name, this.#try(name, start)]));
+    const grants = [...this.#tries.values()].map(({ grant }) => grant);
     let kept = 0;
     const take = (lease: HeldLease) => {
       keep(lease);
@@ -62,8 +62,7 @@ export class JointTries {
       return true;
     };
     try {
-      const read = (end: Promise<void>) =>
-        takeInOrder(this.#store, [...this.#grants.values()], take, end);
+      const read = (end: Promise<void>) => takeInOrder(this.#store, grants, take, end);
       this.#isSerial =
         (await withDeadline(Math.max(wait, stalledAfter), signal, read)) !== 'granted';
     } catch (error) {
@@ -73,23 +72,18 @@ export class JointTries {
     }
   }
 
-  /** Returns undefined unless a try of that lock was given up, and may still hold it. */
-  releaseOf(name: string): ReleaseTry | undefined {
-    const grant = this.#grants.get(name);
-    if (!grant?.mayHold) return undefined;
-    return async () => {
-      await grant.releasing;
-      if (grant.mayHold) await this.#requests.get(name)?.release();
-    };
+  /** The try of that lock, if it was given up and may still hold the lock. */
+  inDoubt(name: string): LockAttempt | undefined {
+    const { attempt, grant } = this.#tries.get(name) ?? {};
+    return grant?.mayHold ? attempt : undefined;
   }
 
-  #try(name: string, start: Moment): PendingGrant {
-    const onRequest = (request: LockRequest) => this.#requests.set(name, request);
-    const lock = { store: this.#store, name };
-    const answer = attempt(lock, this.#options, { onRequest }).catch((error) => {
+  #try(name: string, start: Moment): Try {
+    const attempt = new LockAttempt({ store: this.#store, name }, this.#options);
+    const answer = attempt.answer.catch((error) => {
       if (wasPausedSince(start, this.#options)) return undefined;
       throw error;
     });
-    return new PendingGrant(this.#store, answer);
+    return { attempt, grant: new PendingGrant(this.#store, answer) };
   }
 }

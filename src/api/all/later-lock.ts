@@ -1,41 +1,53 @@
 /** How `acquireAll` waits for a lock while it holds earlier ones. */
 import { clock } from '../../base/clock.js';
 import { StoreError } from '../../base/errors.js';
+import type { LockAttempt } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import type { ResolvedOptions } from '../../lease/options.js';
 import type { Lock } from '../../lease/request.js';
 import { noAnswer, storeError } from '../../lease/store-errors.js';
-import { acquireOrWait } from '../acquire.js';
+import { LocalQueue } from '../../waiting/local-queue.js';
+import type { Waiter } from '../../waiting/waiter.js';
+import { acquireOrWait, outcomeOf } from '../acquire.js';
 import { withDeadline } from './deadline.js';
-import { type QueuedAttempt, type ReleaseTry, releaseStrays } from './strays.js';
 
 /**
- * Resolves to null only if the store has refused the lock because of another holder.
+ * Resolves to null only if the store has refused the lock because of another holder, and not because it has granted
+ * an earlier attempt of this call.
  *
- * @param releaseTry is given if the call has tried the lock together with others, and that try may still hold it.
+ * @param jointTry is given if the call has tried the lock together with others, and that try may still hold it.
  */
 export async function acquireLaterLock(
   lock: Lock,
   options: ResolvedOptions,
-  releaseTry: ReleaseTry | undefined,
+  jointTry: LockAttempt | undefined,
 ): Promise<HeldLease | null> {
   const { wait, timeout, signal } = options;
+  signal?.throwIfAborted();
   const end = clock.monotonic() + wait;
   const tryOnce = () => acquireOrWait(lock, { ...options, wait: 0 });
-  let queued: QueuedAttempt | undefined;
-  const onAttempt = (attempt: QueuedAttempt) => {
-    queued = attempt;
-  };
-  let isInDoubt = releaseTry !== undefined;
-  const lease = await acquireOrWait(lock, options, onAttempt).catch((error) => {
+  const waiter = wait > 0 ? LocalQueue.at(lock).join(options) : undefined;
+  let isInDoubt = jointTry !== undefined;
+  const lease = await (waiter ? outcomeOf(waiter) : tryOnce()).catch((error) => {
     if (wait === 0 || clock.monotonic() < end || !(error instanceof StoreError)) throw error;
     // The earlier locks may have left too little time for an answer. Ask once, since only an answer can say "held".
     isInDoubt = true;
     return tryOnce();
   });
   if (lease || !isInDoubt) return lease;
-  const releases = releaseStrays(queued, releaseTry);
+  const releases = releaseOwnAttempts(waiter, jointTry);
   const mayHaveHeld = await withDeadline(timeout, signal, (over) => Promise.race([releases, over]));
   if (mayHaveHeld === undefined) throw storeError(lock, 'acquire', noAnswer(lock.store, timeout));
   return mayHaveHeld ? tryOnce() : null;
+}
+
+/** Resolves to false if it is certain that none of them has held the lock. */
+async function releaseOwnAttempts(waiter?: Waiter, jointTry?: LockAttempt): Promise<boolean> {
+  const queued = waiter?.lastAttempt?.ensureReleased() ?? false;
+  if (!jointTry) return queued;
+  await Promise.all([queued, jointTry.ensureReleased()]);
+  // The store may have passed the lock from the try to the place that the local queue had for this caller.
+  const place = await waiter?.queue.placeLeftBy(waiter);
+  await place?.release();
+  return true;
 }
