@@ -270,8 +270,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a waiter asks for a place although it has no watch to wake it',
     file: 'waiting/pacing/wake-ups.ts',
-    text: 'this.patience = lock.store.watch ? undefined : pollingPatience;',
-    replacement: 'this.patience = watchingPatience;',
+    text: "'watching' = 'beforeRefusal';",
+    replacement: "'watching' = 'watching';",
   },
   {
     name: 'nobody takes over when the next process misses its turn',

@@ -48,11 +48,8 @@ export class WakeUps {
   #isQueued = false;
   /** The subscription by which the store notifies this process. */
   #watch: Promise<AsyncDisposable | undefined> | undefined;
-  /**
-   * The patience to send with the next attempt. If the store has a `watch`, this is undefined until the first refusal,
-   * which opens the watch.
-   */
-  patience: number | undefined;
+  /** If the store has a `watch`, the first refusal opens it. This process polls until it is open. */
+  #mode: 'beforeRefusal' | 'polling' | 'watching' = 'beforeRefusal';
   #watchPauses = newPauses();
   /** When to try again to open a watch. */
   #watchAt = -Infinity;
@@ -60,7 +57,6 @@ export class WakeUps {
   /** @param isOurs tells whether the token in a notification may be that of this process. */
   constructor(lock: Lock, isOurs: (token: string) => boolean) {
     this.#lock = lock;
-    this.patience = lock.store.watch ? undefined : pollingPatience;
     this.#onNews = (news) => {
       const { token, after } = news ?? {};
       if (token !== undefined && !isOurs(token)) return;
@@ -69,8 +65,10 @@ export class WakeUps {
     };
   }
 
-  get #isWatching(): boolean {
-    return this.patience === watchingPatience;
+  /** The patience to send with the next attempt. Without one, a refused attempt gets no place in the store's queue. */
+  get patience(): number | undefined {
+    if (this.#mode === 'watching') return watchingPatience;
+    return this.#mode === 'polling' || !this.#lock.store.watch ? pollingPatience : undefined;
   }
 
   /** The `patience` of the next caller, if the lock can be passed on to it: only a store with a queue can do that. */
@@ -90,7 +88,7 @@ export class WakeUps {
   giveWay(left: number): number {
     if (this.#isQueued || !this.isContended) return 0;
     const untilAsked = this.#askBy - clock.monotonic();
-    return Math.min(left + this.#backoff.awayPause(this.#isWatching), untilAsked);
+    return Math.min(left + this.#backoff.awayPause(this.#mode === 'watching'), untilAsked);
   }
 
   /**
@@ -146,7 +144,7 @@ export class WakeUps {
   close(): void {
     this.#watch?.then((opened) => opened && disposerOf(opened)?.()).catch(() => {});
     this.#watch = undefined;
-    this.patience = this.#lock.store.watch ? undefined : pollingPatience;
+    this.#mode = 'beforeRefusal';
   }
 
   /** Replaces the alarm for an earlier release, which may ring while the new reservation still keeps this process out. */
@@ -166,7 +164,7 @@ export class WakeUps {
     if (place && ahead !== undefined) {
       return Math.min(placeFor * shareOfPlace, this.#approach.pause(ahead));
     }
-    if (!this.#isWatching) return this.#backoff.pollPause();
+    if (this.#mode !== 'watching') return this.#backoff.pollPause();
     const longest = spread(place ? placeFor * shareOfPlace : longestSleep);
     // The store keeps a place for longer if it is far from the front. From there, polls would jump the queue.
     if (placeFor > watchingPatience) return longest;
@@ -181,11 +179,11 @@ export class WakeUps {
     const open = async () => store.watch?.(name, this.#onNews);
     const watch = open();
     this.#watch = watch;
-    this.patience = pollingPatience;
+    this.#mode = 'polling';
     watch.then(
       (opened) => {
         if (!opened || this.#watch !== watch) return;
-        this.patience = watchingPatience;
+        this.#mode = 'watching';
         this.#watchPauses = newPauses();
         // The lock may have become free before the watch was open: ask once more.
         this.wake();
