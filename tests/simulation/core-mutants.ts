@@ -47,8 +47,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a lease for a caller that has stopped waiting is not released',
     file: 'waiting/local-queue.ts',
-    text: 'if (!first.resolve(outcome)) first.inContext(() => outcome.discard());',
-    replacement: 'first.resolve(outcome);',
+    text: 'if (!first.resolve(lease)) first.inContext(() => lease.discard());',
+    replacement: 'first.resolve(lease);',
   },
   {
     name: 'a lost lease can come back',
@@ -246,7 +246,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'the place in the queue stays when the last waiter leaves',
     file: 'waiting/local-queue.ts',
-    text: '    else place.giveBack();\n',
+    text: '    else giveBack();\n',
     replacement: '',
   },
   {
@@ -305,8 +305,8 @@ export const coreMutants: readonly Mutant[] = [
   },
   {
     name: 'a process passes the lock to its own waiters without end',
-    file: 'waiting/local-queue.ts',
-    text: 'clock.monotonic() < this.#turnEnd && this.#turnLeases < mostLeases',
+    file: 'waiting/turn.ts',
+    text: 'clock.monotonic() < this.#end && this.#leases < mostLeases',
     replacement: 'clock.monotonic() < Infinity',
   },
   {
@@ -318,7 +318,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a refusal right after a release makes the process lose its place',
     file: 'waiting/local-queue.ts',
-    text: 'this.#place = outcome.place;',
+    text: 'this.#place = refusal.place;',
     replacement: 'this.#place = undefined;',
   },
   {
