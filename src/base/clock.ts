@@ -97,6 +97,9 @@ export function now(): Moment {
   return monotonic + suspended;
 }
 
+/** A timer of this many milliseconds lets the event loop read its sockets and run its other timers first. */
+export const oneLoopIteration = 1;
+
 /** Waits for `ms` milliseconds, however many. Changes of the system time have no effect. */
 export async function pause(ms: number, kind?: TimerKind): Promise<void> {
   const end = clock.monotonic() + ms;

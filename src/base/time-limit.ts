@@ -1,5 +1,5 @@
 /** Time limits for requests. */
-import { clock, type TimerKind } from './clock.js';
+import { clock, oneLoopIteration, type TimerKind } from './clock.js';
 
 /** Calls back when the time is over, unless it is ended before. */
 export class TimeLimit {
@@ -13,7 +13,7 @@ export class TimeLimit {
    */
   constructor(ms: number, late: () => void, kind?: TimerKind) {
     const giveLastChance = () => {
-      this.#timer = clock.setTimer(late, 1, kind);
+      this.#timer = clock.setTimer(late, oneLoopIteration, kind);
     };
     this.#timer = clock.setTimer(giveLastChance, ms, kind);
   }

@@ -7,7 +7,7 @@ import { HeldLease } from './lease.js';
 import type { ResolvedOptions } from './options.js';
 import { type Lock, LockRequest } from './request.js';
 import { allowRetries } from './retry-throttle.js';
-import { storeError } from './store-errors.js';
+import { reportStoreError } from './store-errors.js';
 import { newToken } from './token.js';
 
 /** The store says that somebody else holds the lock. */
@@ -114,7 +114,7 @@ export function granted(
 export function inTime(lease: HeldLease, { ttl }: ResolvedOptions): HeldLease {
   if (lease.held) return lease;
   lease.discard();
-  throw storeError(lease, 'acquire', tooLate(ttl));
+  throw reportStoreError(lease, 'acquire', tooLate(ttl));
 }
 
 /** The error for a grant that came too late. It quotes the ttl, for callers who gave seconds by mistake. */

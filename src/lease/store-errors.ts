@@ -27,7 +27,11 @@ function obstacleOf(store: LockStore): string | undefined {
 }
 
 /** The error for a failed request. Also publishes it as an event. */
-export function storeError(subject: Subject, operation: Operation, cause: unknown): StoreError {
+export function reportStoreError(
+  subject: Subject,
+  operation: Operation,
+  cause: unknown,
+): StoreError {
   // The search for secrets is too costly for an overload, in which most requests are not sent.
   const reason = cause instanceof NotSent ? cause : withoutSecrets(cause, subject.token);
   const error = storeErrorOf(subject.name, operation, reason);

@@ -2,7 +2,7 @@
 
 import { onAbort } from '../base/abort.js';
 import { Alarm } from '../base/alarm.js';
-import { clock, type Moment, now } from '../base/clock.js';
+import { clock, type Moment, now, oneLoopIteration } from '../base/clock.js';
 import { hintsOf } from '../base/connection-hints.js';
 import type { Linked } from '../base/line.js';
 import { withdrawn } from '../lease/admission.js';
@@ -125,7 +125,7 @@ export class Waiter implements Linked<Waiter> {
   prolong(): boolean {
     if (this.#hadLastChance) return false;
     this.#hadLastChance = clock.monotonic() >= this.#loginEnd;
-    this.#waitEnd.setIn(this.#hadLastChance ? 1 : 20);
+    this.#waitEnd.setIn(this.#hadLastChance ? oneLoopIteration : 20);
     return true;
   }
 

@@ -125,7 +125,7 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst ignores a refusal, and serves the callers behind it',
     file: 'waiting/in-order.ts',
-    text: 'return endingOf(lease);',
+    text: 'return whyNoLease(lease);',
     replacement: 'continue;',
   },
 ];

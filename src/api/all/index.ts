@@ -15,7 +15,7 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../../lease/options.js';
-import { storeError } from '../../lease/store-errors.js';
+import { reportStoreError } from '../../lease/store-errors.js';
 import type { LockStore } from '../../store.js';
 import { acquireOrWait, timedOut } from '../acquire.js';
 import { throughOutages } from '../outages.js';
@@ -175,5 +175,5 @@ async function acquireInOrder(
 function lostMeanwhile(lease: HeldLease): StoreError {
   const cause = lease.signal.reason;
   const what = 'it was lost before the others were granted';
-  return storeError(lease, 'acquire', new Error(what, { cause }));
+  return reportStoreError(lease, 'acquire', new Error(what, { cause }));
 }

@@ -5,7 +5,7 @@ import type { LockAttempt } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import type { ResolvedOptions } from '../../lease/options.js';
 import type { Lock } from '../../lease/request.js';
-import { noAnswer, storeError } from '../../lease/store-errors.js';
+import { noAnswer, reportStoreError } from '../../lease/store-errors.js';
 import { LocalQueue } from '../../waiting/local-queue.js';
 import type { Waiter } from '../../waiting/waiter.js';
 import { acquireOrWait, outcomeOf } from '../acquire.js';
@@ -37,7 +37,8 @@ export async function acquireLaterLock(
   if (lease || !isInDoubt) return lease;
   const releases = releaseOwnAttempts(waiter, jointTry);
   const mayHaveHeld = await withDeadline(timeout, signal, (over) => Promise.race([releases, over]));
-  if (mayHaveHeld === undefined) throw storeError(lock, 'acquire', noAnswer(lock.store, timeout));
+  if (mayHaveHeld === undefined)
+    throw reportStoreError(lock, 'acquire', noAnswer(lock.store, timeout));
   return mayHaveHeld ? tryOnce() : null;
 }
 
