@@ -28,7 +28,7 @@ const upwards = layers.slice(1).map((layer, index) => ({
 const subpaths = JSON.parse(readFileSync(new URL('subpaths.json', import.meta.url), 'utf8'));
 const entries = Object.values(subpaths).map((file) => `^${file.replaceAll('.', '\\.')}$`);
 
-/** These folders import the package by its public name, so their built files contain no copy of it. They may share the dispose symbol. */
+/** These folders import the package by its public name, as a user's code would. They may share the dispose symbol. */
 const addOns = ['^src/testing/', '^src/opentelemetry/'];
 
 const inspection = '^src/stores/.*/inspect\\.ts$';
