@@ -15,8 +15,11 @@ import { proxied } from './waiters.js';
 const rounds = 16;
 /** Milliseconds for which one contestant runs before it is the turn of the next. */
 const slice = 50;
-/** A new process first makes many cycles, since some costs of garbage collection begin only then. */
-const warmUp: Slice = { atOnce: 100, time: 1_000 };
+/**
+ * A new process first makes many cycles. V8 optimizes code after a number of calls, which takes a slow store several
+ * seconds. A fast store goes on until the time is over, since some costs of garbage collection begin only then.
+ */
+const warmUp = { atOnce: 100, cycles: 3_000, time: 1_000 } satisfies Slice;
 /** Before its slices count, a process runs each pattern for this many milliseconds. */
 const runIn = 200;
 
@@ -64,6 +67,8 @@ interface Cost {
 interface Slice {
   readonly atOnce: number;
   readonly time: number;
+  /** The least number of cycles. */
+  readonly cycles?: number;
 }
 
 /** What a slice took, in microseconds. */
@@ -103,13 +108,13 @@ async function compare(
   return costs;
 }
 
-/** The task: cycles until the time is over. */
-async function run(session: Session, { atOnce, time }: Slice): Promise<Spent> {
+/** The task: makes cycles until it has made enough, and the time is over. */
+async function run(session: Session, { atOnce, time, cycles = 0 }: Slice): Promise<Spent> {
   const names = Array.from({ length: atOnce }, (_, index) => `cycle-${index}`);
   const before = process.cpuUsage();
   const start = performance.now();
   let done = 0;
-  while (performance.now() - start < time) {
+  while (done < cycles || performance.now() - start < time) {
     await Promise.all(names.map((name) => session.cycle(name)));
     done += atOnce;
   }
@@ -138,7 +143,7 @@ function tableOf(title: string, costs: ReadonlyMap<Contestant, Cost[]>): Table {
   });
   return {
     title,
-    text: `Medians of ${rounds} slices of ${slice} ms, in brackets the middle half. The contestants of one server take turns, after a warm-up of ${warmUp.time / 1_000} s with ${warmUp.atOnce} at once. The last columns compare with the bare client in the same round: 0.5 is half its speed. Locks have a ttl of ${ttl / 1_000} s.`,
+    text: `Medians of ${rounds} slices of ${slice} ms, in brackets the middle half. The contestants of one server take turns, after a warm-up of at least ${number(warmUp.cycles)} cycles and ${warmUp.time / 1_000} s, with ${warmUp.atOnce} at once. The last columns compare with the bare client in the same round: 0.5 is half its speed. Locks have a ttl of ${ttl / 1_000} s.`,
     columns: [
       'µs a cycle',
       "client's processor, µs",
