@@ -42,7 +42,7 @@ export async function acquireLaterLock(
   return mayHaveHeld ? tryOnce() : null;
 }
 
-/** Resolves to false if it is certain that none of them has held the lock. */
+/** Resolves to false if it is certain that neither the caller's last attempt nor its joint try has held the lock. */
 async function releaseOwnAttempts(waiter?: Waiter, jointTry?: LockAttempt): Promise<boolean> {
   const queued = waiter?.lastAttempt?.ensureReleased() ?? false;
   if (!jointTry) return queued;
