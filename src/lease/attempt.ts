@@ -44,7 +44,7 @@ export class LockAttempt {
 
   /**
    * Makes sure that an attempt whose caller has left holds nothing, since a release in the background may be delayed or
-   * fail unnoticed. Resolves to false if the attempt never held the lock, and rejects if the release fails.
+   * fail unnoticed. Resolves to false only if it certainly never held the lock, and rejects if the release fails.
    */
   async ensureReleased(): Promise<boolean> {
     const outcome = await this.answer.catch(() => undefined);

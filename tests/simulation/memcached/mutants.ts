@@ -53,7 +53,7 @@ export const memcachedMutants: readonly Mutant[] = [
   {
     name: 'an heir that gives up overtakes the release that reserves the lock for it',
     file: 'waiting/local-queue.ts',
-    text: 'store.ordered ? undefined : this.#release',
-    replacement: 'undefined',
+    text: 'const release = this.#releaseToAwait;',
+    replacement: 'const release = undefined;',
   },
 ];

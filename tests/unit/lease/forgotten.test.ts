@@ -13,7 +13,7 @@ import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { DistantStore } from '../../support/distant-store.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';
 import { collectGarbage } from '../../support/gc.js';
-import { never, ScriptedStore } from '../../support/scripted-store.js';
+import { cut, never, ScriptedStore } from '../../support/scripted-store.js';
 import { rememberWarnings } from '../../support/warnings.js';
 
 const clock = useFakeClock();
@@ -64,6 +64,30 @@ describe('a lease is no longer renewed, with a warning', () => {
   test('if the program keeps nothing of it', async () => {
     await take(() => {});
     assertForgotten(await renewalsOnceCollected());
+  });
+
+  test('if the program drops an object whose second wait for the lock has failed', async () => {
+    const memory = new MemoryStore();
+    const distant = new DistantStore(memory);
+    // After a refusal, the local queue lives as long as the lease. The stack of an error refers to the caller's `this`.
+    await memory.acquire('import', 'another', 100);
+    class Reader {
+      lease: Lease | undefined;
+      async read() {
+        this.lease = await acquire(distant, 'import', { limit: 2 });
+        distant.fates.import = () => Promise.reject(cut);
+        try {
+          await acquire(distant, 'import', { limit: 2 });
+        } catch {}
+      }
+    }
+    await clock.passing(new Reader().read());
+    await clock.advance(10_001);
+    await collectAll();
+    assert.deepEqual(
+      warnings.map(({ code }) => code),
+      ['DLOCK_LEASE_FORGOTTEN'],
+    );
   });
 
   test('if the program has read its signal, and dropped that as well', async () => {
