@@ -100,7 +100,7 @@ export function checkOptions(
   for (const [option, value] of Object.entries(options)) {
     if (value === undefined || known.includes(option)) continue;
     const refusal = `Unknown option ${shown(option)} of ${wordsFor(callee)}: it takes ${known.join(', ')}`;
-    const hint = hintFor(option, value, known, advise);
+    const hint = hintFor(option, known, advise);
     throw new TypeError(hint ? `${refusal}. ${hint}` : refusal);
   }
 }

@@ -3,7 +3,7 @@ import { type Adviser, type Answers, adviceOn, answerTo } from '../base/guesses.
 
 export const jobOptions: Answers = {
   attempts: 'attempts retries retryCount acquireAttemptsLimit',
-  retryDelay: 'retryDelay backoff retryInterval retryJitter',
+  retryDelay: 'retryDelay backoff retryInterval retryJitter retryWait',
   maxHold: 'timeout',
   timeZone: 'tz utcOffset',
 };

@@ -92,13 +92,14 @@ const functions = {
 
 const guesses = [ofLocks.lockOptions, ofLocks.remedies, ofJobs.jobOptions, ofJobs.remedies]
   .flatMap((answers) => Object.values(answers).join(' ').split(' '))
-  .concat('maxWait', 'retryWait', 'lockTtl', 'renewAfter', 'abortSignal', 'maxAttempts')
+  .concat('maxWait', 'lockTtl', 'renewAfter', 'abortSignal', 'maxAttempts')
   .flatMap((guess) => [guess, `${guess}Ms`]);
 
 /** The value of each guess. The user keeps it, unless the hint names one of `otherValues`. */
 const value = 60_000;
 const otherValues: Record<string, unknown> = {
   waitForStore: true,
+  renew: false,
   signal: new AbortController().signal,
   timeZone: 'UTC',
   prefix: 'app:',

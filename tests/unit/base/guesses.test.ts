@@ -45,6 +45,7 @@ test('the hints for retries name both wait and waitForStore', async () => {
 test('a guess that contains an option gets that option as its hint', async () => {
   const meanings = {
     lockTTL: 'ttl',
+    renewTtl: 'ttl',
     maxWait: 'wait',
     abortSignal: 'signal',
     max_hold: 'maxHold',
@@ -55,18 +56,21 @@ test('a guess that contains an option gets that option as its hint', async () =>
       new RegExp(`Did you mean "${meant}"\\?$`),
     );
   }
-  assert.throws(() => scheduleWith(guessed('retryWait')), /Did you mean "wait"\?$/);
+  assert.throws(() => scheduleWith(guessed('retryWait')), /Did you mean "retryDelay"\?$/);
   assert.throws(() => scheduleWith(guessed('maxAttempts')), /Did you mean "attempts"\?$/);
 });
 
-test('renew is suggested for a boolean, but not for a time', async () => {
-  for (const autoRenew of [false, true, 0, 1, 'false']) {
-    await assert.rejects(acquire(store, 'a', { autoRenew } as object), /Did you mean "renew"/);
+test('a guess about renewal learns how Dlock renews', async () => {
+  const hint = /every third of its ttl\. To turn that off, set "renew" to false\./;
+  for (const options of [
+    { autoRenew: 'off' },
+    { noRenew: true },
+    { renewAfter: 1 },
+    { renewMs: 500 },
+  ]) {
+    await assert.rejects(acquire(store, 'a', options as object), hint);
   }
-  for (const options of [{ renewSeconds: 1 }, { renewAfter: '5000' }, { renewRatio: 0.5 }]) {
-    await assert.rejects(acquire(store, 'a', options as object), /^TypeError: (?!.*mean "renew")/);
-  }
-  for (const guess of ['renewEvery', 'renewPeriod', 'renewMs', 'autoRenewAfter']) {
+  for (const guess of ['renewEvery', 'renewPeriod']) {
     await assert.rejects(acquire(store, 'a', guessed(guess)), /Leave it out: Dlock renews/);
   }
 });
