@@ -26,8 +26,11 @@ export interface Subject {
   readonly follows: 'all' | 'order';
 }
 
-type Verb = 'wait' | 'try' | 'extend' | 'expire' | 'leave' | 'release' | 'pass';
-/** `leave`, `pass` and `expire` act on a token that holds the lock or waits for it, which the number picks. */
+type Verb = 'wait' | 'try' | 'extend' | 'expire' | 'leave' | 'release' | 'pass' | 'pass-stale';
+/**
+ * `leave`, `pass` and `expire` act on a token that holds the lock or waits for it, which the number picks. `pass-stale`
+ * picks a token that does neither, like a holder whose lease has expired. Both passes name the step's token as the heir.
+ */
 type Step = [verb: Verb, token: string, pick: number];
 
 const [ttl, patience] = [60_000, 20_000];
@@ -51,7 +54,9 @@ const examples = [
   // A release by a token that has expired wakes the next process.
   'try a, wait b, expire a, release a, try c',
   // The heir of a lease that has expired keeps its place.
-  'try a, wait g, expire a, pass g',
+  'try a, wait g, expire a, pass-stale g',
+  // The heir of a stale holder does not replace readers.
+  'try a, expire a, try d, pass-stale b, wait b, extend d',
   // A reader comes in beside the reservation of another reader.
   'try a, wait d, wait e, leave a, wait e',
   // A writer whose reservation was taken by readers returns to the front of the queue.
@@ -65,6 +70,9 @@ const examples = [
 const examplesOfOrder = [
   // The former place of an heir does not delay the next token.
   'wait a, wait b, pass b, wait b, leave b, wait a',
+  // The heir of a stale holder gets neither the lease nor the reservation of another token.
+  'try a, leave a, try c, pass-stale b, wait b, extend c',
+  'try a, wait c, leave a, pass-stale b, wait b, wait c',
 ].map(scriptOf);
 
 /** One lock in the store, and the same lock in the model. */
@@ -124,7 +132,9 @@ class Comparison {
     const [lock, model] = [this.#lock, this.#model];
     const known = [...model.holders.keys(), ...model.queue.keys()];
     const isPicked = verb === 'leave' || verb === 'pass' || verb === 'expire';
-    const token = (isPicked && known[pick % known.length]) || named;
+    const stale = this.#mayName(named).filter((each) => !known.includes(each));
+    const choices = verb === 'pass-stale' ? stale : isPicked ? known : [];
+    const token = choices[pick % choices.length] ?? named;
     const store = this.#stores.get(token) as LockStore;
     switch (verb) {
       case 'wait':
@@ -136,13 +146,18 @@ class Comparison {
         return [await sleep(4, await store.extend(lock, token, 1)), model.extend(token, 0, 0)];
       default: {
         const { isAlone, fence } = model.holders.get(token) ?? {};
-        // MySQL needs the heir to be of the same process, as it always is in the core.
-        const canInherit = this.#subject.follows === 'all' || this.#stores.get(named) === store;
-        const isPassed = verb === 'pass' && isAlone && fence && named !== token && canInherit;
-        const heir = isPassed ? named : undefined;
+        const isPassed = verb === 'pass-stale' || (verb === 'pass' && isAlone && fence);
+        const heir = isPassed && this.#mayName(named).includes(token) ? named : undefined;
         return [await store.release(lock, token, heir), model.release(token, 0, heir)];
       }
     }
+  }
+
+  /** The tokens that may name this heir. MySQL needs them to be of its process, as they always are in the core. */
+  #mayName(heir: string): string[] {
+    const others = [...this.#stores.keys()].filter((token) => token !== heir);
+    if (this.#subject.follows === 'all') return others;
+    return others.filter((token) => this.#stores.get(token) === this.#stores.get(heir));
   }
 
   async #acquire(store: LockStore, token: string, waits: boolean): Promise<unknown[]> {
@@ -185,6 +200,7 @@ async function compare(subject: Subject, t: TestContext): Promise<void> {
     'leave',
     'release',
     'pass',
+    'pass-stale',
   ];
   // A first waiter that polls PostgreSQL notices only after 100 ms that a lease was cut short.
   if (subject.follows === 'all' && subject.watches) verbs.push('expire');
