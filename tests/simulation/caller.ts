@@ -37,7 +37,7 @@ export class Caller extends Program {
   }
 
   async #take(action: Take): Promise<void> {
-    const { ttl, renew, wait, abortAfter } = action;
+    const { ttl, renew, wait, waitForStore = false, abortAfter } = action;
     const { core } = this.process;
     const controller = new AbortController();
     const { signal } = controller;
@@ -51,12 +51,17 @@ export class Caller extends Program {
     const call =
       wait === 0
         ? this.checker.call(this.process, 'tryAcquire', { within: timeout, limit })
-        : this.checker.call(this.process, 'acquire', { within: wait, queue: lock, limit });
+        : this.checker.call(this.process, 'acquire', {
+            within: wait,
+            queue: lock,
+            limit,
+            waitForStore,
+          });
     await this.allowErrors(call, ['ERR_DLOCK_STORE', 'ERR_DLOCK_TIMEOUT', reason], async () => {
       const lease =
         wait === 0
           ? await core.tryAcquire(this.connection.store, lock, options)
-          : await this.#acquire(call, { ...options, wait });
+          : await this.#acquire(call, { ...options, wait, waitForStore });
       if (!lease) {
         this.checker.reportedHeld(call, lock);
         return this.world.log('refused', this.process.name);
@@ -69,10 +74,11 @@ export class Caller extends Program {
     });
   }
 
-  async #acquire(call: Call, options: AcquireOptions): Promise<Lease> {
+  async #acquire(call: Call, options: AcquireOptions & { wait: number }): Promise<Lease> {
     try {
       return await this.process.core.acquire(this.connection.store, lock, options);
     } catch (error) {
+      this.checker.rejected(call, error, options.wait);
       if ((error as { code?: string }).code === 'ERR_DLOCK_TIMEOUT')
         this.checker.reportedHeld(call, lock);
       throw error;
@@ -160,17 +166,19 @@ export class Caller extends Program {
   }
 
   async #runBody(action: RunBody): Promise<void> {
-    const { wait, ttl, maxHold, body, do: what } = action;
+    const { wait, waitForStore = false, ttl, maxHold, body, do: what } = action;
     // A quorum that learns neither the remaining time of a record nor its holder applies the caller's own `retain`.
     const isToldLife = !this.servers.isQuorum || this.servers.at(0).traits.knowsLife;
     const { retain } = action.do === 'once' && isToldLife ? action : {};
     const limit = what === 'locked' ? this.limitOf(action) : 1;
     const { core } = this.process;
     const queue = wait > 0 && what === 'locked' ? lock : undefined;
-    const call = this.checker.call(this.process, what, { queue, limit });
+    const call = this.checker.call(this.process, what, { queue, limit, waitForStore });
+    const options = { wait, waitForStore, ttl, maxHold };
     let wasHeld: boolean | undefined;
     let released: TrackedLease | undefined;
     const run = async (lease: Lease) => {
+      must(!call.isServed, 'a call starts its body at most once', what);
       this.checker.served(call);
       if (what === 'once') this.checker.begins(call);
       const tracked = this.track(lease, limit, false);
@@ -189,17 +197,13 @@ export class Caller extends Program {
       try {
         const outcome =
           what === 'locked'
-            ? await core.locked(this.connection.store, lock, run, { wait, ttl, maxHold, limit })
-            : await core.once(this.connection.store, lock, period, run, {
-                wait,
-                ttl,
-                maxHold,
-                retain,
-              });
+            ? await core.locked(this.connection.store, lock, run, { ...options, limit })
+            : await core.once(this.connection.store, lock, period, run, { ...options, retain });
         if (outcome.ran) this.checker.ran(what, wasHeld === true && !body.fails);
         else if (outcome.reason === 'held' && what === 'locked')
           this.checker.reportedHeld(call, lock);
       } catch (error) {
+        this.checker.rejected(call, error, wait);
         const same = !bodyThrew() || error === bodyFailed;
         must(same, 'the error of a body reaches the caller', `${error}`);
         throw error;

@@ -73,14 +73,20 @@ export class Checker {
   call(
     process: SimulatedProcess,
     what: string,
-    { within = Infinity, catchUp = catchUpTime, queue, limit = 1 }: Partial<Call> = {},
+    {
+      within = Infinity,
+      catchUp = catchUpTime,
+      queue,
+      limit = 1,
+      waitForStore = false,
+    }: Partial<Call> = {},
   ): Call {
     if (!queue && unqueuedCalls.includes(what)) this.requests.unqueued.add(process);
     const startMonotonic = process.monotonic();
     const number = ++this.#callCount;
     const times = { startMonotonic, within, catchUp };
     const knowledge = { isServed: false, isToldDone: false };
-    const call = { number, process, what, ...times, limit, queue, ...knowledge };
+    const call = { number, process, what, ...times, limit, queue, waitForStore, ...knowledge };
     this.calls.add(call);
     return call;
   }
@@ -92,6 +98,19 @@ export class Checker {
 
   returned(call: Call): void {
     this.calls.delete(call);
+  }
+
+  /** A call that may wait for `wait` milliseconds has rejected. */
+  rejected(call: Call, error: unknown, wait: number): void {
+    const { process, what, waitForStore, isServed, startMonotonic } = call;
+    if (!waitForStore || isServed || !(error instanceof process.core.DlockError)) return;
+    const waited = process.monotonic() - startMonotonic;
+    const details = `${what} of ${process.name}, after ${waited} ms`;
+    must(
+      waited >= wait - timerSlack,
+      'with waitForStore, no error of the store ends the wait early',
+      details,
+    );
   }
 
   /** A call has got its lease. */
@@ -211,6 +230,8 @@ export class Checker {
   begins(call: Call): void {
     const isAgain = this.#world.now < this.#doneUntil && !this.#servers.haveForgotten;
     must(!isAgain, 'a period runs once', 'it runs again');
+    // A call that starts over asks again, and `retain` may have passed by then.
+    if (call.waitForStore) return;
     must(!call.isToldDone, 'a period runs once', 'the store had said that it was finished');
   }
 
@@ -261,6 +282,8 @@ export class Checker {
     for (const { timers, copy } of processes) {
       must(timers.size === 0, 'nothing leaks', 'a timer');
       for (const value of copy.weakMaps.flatMap((map) => [...map.values()])) {
+        // A store keeps one throttle for `waitForStore`, until it next answers an attempt.
+        if (Object.hasOwn(value as object, 'lifted')) continue;
         const { size = Object.keys(value as object).length } = value as { size?: number };
         must(size === 0, 'nothing leaks', 'an entry in a registry');
       }
@@ -275,7 +298,8 @@ export class Checker {
     const calls = [...this.calls].filter((call) => call.process === process && !call.isServed);
     // `once` waits in the queue as well, and then asks for its period.
     if (calls.some(({ what }) => what === 'once')) return undefined;
-    return calls.find(({ queue }) => queue);
+    const first = calls.find(({ queue }) => queue);
+    return first?.waitForStore ? undefined : first;
   }
 
   #mayReportHeld(call: Call, name: string): boolean {
@@ -294,7 +318,7 @@ export class Checker {
       (other) =>
         other.process === call.process &&
         isInQueue(other) &&
-        other.number < call.number &&
+        (other.number < call.number || call.waitForStore) &&
         !other.isServed,
     );
     return [call, ...ahead].map(({ limit }) => limit);
@@ -344,18 +368,21 @@ export class Checker {
   }
 
   #checkCalls(): void {
-    for (const { process, what, startMonotonic, within, catchUp } of this.calls) {
+    for (const { process, what, startMonotonic, within, catchUp, waitForStore } of this.calls) {
       if (!process.awake || process.awakeFor < catchUp) continue;
-      const isInTime = process.monotonic() - startMonotonic <= within + timerSlack;
+      // With `waitForStore`, the timer of a pause follows the timer that ends the wait.
+      const slack = waitForStore ? 2 * timerSlack : timerSlack;
+      const isInTime = process.monotonic() - startMonotonic <= within + slack;
       must(isInTime, 'every call settles', `${what} of ${process.name} within ${within} ms`);
     }
     for (const served of this.#served) {
       const isOvertaken = [...this.calls].some(
-        ({ number, process, queue, isServed }) =>
+        ({ number, process, queue, isServed, waitForStore }) =>
           queue !== undefined &&
           queue === served.queue &&
           process === served.process &&
           !isServed &&
+          !waitForStore &&
           number < served.number,
       );
       const details = `in ${served.process.name}`;

@@ -13,7 +13,7 @@ interface Group {
 
 export async function takeAll(program: Program, action: TakeAll): Promise<void> {
   const { process, connection, checker, world } = program;
-  const { ttl, renew, maxHold, wait, abortAfter } = action;
+  const { ttl, renew, maxHold, wait, waitForStore = false, abortAfter } = action;
   const controller = new AbortController();
   const { signal } = controller;
   const reason = new Error('enough');
@@ -23,7 +23,12 @@ export async function takeAll(program: Program, action: TakeAll): Promise<void> 
   // When the wait is over, each remaining lock is still requested once, and one of them twice.
   const catchUp = (names.length + 1) * connection.store.timeout;
   const what = wait === 0 ? 'tryAcquireAll' : 'acquireAll';
-  const call = checker.call(process, what, { within: wait + catchUp, catchUp, limit });
+  const call = checker.call(process, what, {
+    within: wait + catchUp,
+    catchUp,
+    limit,
+    waitForStore,
+  });
   if (abortAfter !== undefined) {
     process.later(abortAfter, () => {
       controller.abort(reason);
@@ -38,6 +43,7 @@ export async function takeAll(program: Program, action: TakeAll): Promise<void> 
       signal,
       limit,
       wait,
+      waitForStore,
     });
     if (!leases) {
       checker.reportedHeld(call, ...names);
@@ -59,13 +65,14 @@ async function ask(
   { process, connection: { store }, checker }: Program,
   call: Call,
   names: readonly string[],
-  { wait, ...options }: AcquireOptions,
+  { wait, waitForStore, ...options }: AcquireOptions & { wait: number },
 ): Promise<Leases | null> {
   const { acquireAll, tryAcquireAll } = process.core;
   if (wait === 0) return tryAcquireAll(store, names, options);
   try {
-    return await acquireAll(store, names, { ...options, wait });
+    return await acquireAll(store, names, { ...options, wait, waitForStore });
   } catch (error) {
+    checker.rejected(call, error, wait);
     const { code, lock } = error as { code?: string; lock: string };
     if (code === 'ERR_DLOCK_TIMEOUT') checker.reportedHeld(call, lock);
     throw error;

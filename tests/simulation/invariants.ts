@@ -65,6 +65,9 @@ export type Invariant =
   | 'a body that lost its lease is not reported as done'
   | 'the error of a body reaches the caller'
   | 'a period runs once'
+  // waitForStore
+  | 'a call starts its body at most once'
+  | 'with waitForStore, no error of the store ends the wait early'
   // lead
   | 'a leader runs one body at a time'
   | 'a body that failed does not run again'

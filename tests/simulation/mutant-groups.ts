@@ -3,6 +3,7 @@ import type { Mutant } from './core.js';
 import { coreMutants } from './core-mutants.js';
 import { loadMutants } from './load-mutants.js';
 import { memcachedMutants } from './memcached/mutants.js';
+import { outageMutants } from './outage-mutants.js';
 import { quorumMutants } from './quorum-mutants.js';
 import { scripts } from './scenarios.js';
 import { scheduleMutants } from './schedule/mutants.js';
@@ -25,6 +26,7 @@ export const mutantGroups: readonly MutantGroup[] = [
   { group: 'sharing', mutants: sharingMutants, scripts: scripts.core },
   { group: 'several', mutants: severalMutants, scripts: scripts.several },
   { group: 'quorum', mutants: quorumMutants, scripts: scripts.quorum },
+  { group: 'outages', mutants: outageMutants, scripts: scripts.outages },
   { group: 'memcached', mutants: memcachedMutants, scripts: scripts.memcached },
   { group: 'schedule', mutants: scheduleMutants, scripts: scripts.schedule },
 ];

@@ -1,7 +1,7 @@
 /**
  * `npm run stress mutants`: breaks the code in one way after another, and checks that the simulation notices each. Exits with
  * 1 if a mutant survives. Arguments select mutants by a part of their name or file, or by their group: `server`,
- * `core`, `waiting`, `load`, `sharing`, `several`, `quorum`, `memcached` or `schedule`.
+ * `core`, `waiting`, `load`, `sharing`, `several`, `quorum`, `outages`, `memcached` or `schedule`.
  */
 import { compileCore, type Mutant } from './core.js';
 import { Violation } from './invariants.js';

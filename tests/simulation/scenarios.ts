@@ -382,6 +382,36 @@ const ofQuorum: fc.Arbitrary<Script> = fc.oneof(
   },
 );
 
+/** Bodies that wait for a store that often fails. */
+const bodies: fc.Arbitrary<Action> = weighted([
+  [6, { ...once, wait: some(Infinity, 2_000) }],
+  [2, locked],
+  [2, cut],
+  [2, freeze],
+  [1, stall],
+  [1, evict],
+]);
+
+/** Scripts in which about two thirds of the callers that wait use `waitForStore`. */
+const ofOutages: fc.Arbitrary<Script> = fc
+  .record({
+    script: fc.oneof<fc.Arbitrary<Script>[]>(
+      ofCore,
+      ofSeveral,
+      ofQuorum,
+      scriptsOf(bodies, duration, delay, fc.nat(2)),
+    ),
+    choices: fc.array(some(false, true, true), { minLength: 1, maxLength: 14 }),
+  })
+  .map(({ script, choices }) => ({
+    ...script,
+    steps: script.steps.map((step, index): Step => {
+      const { action } = step;
+      const isChosen = 'wait' in action && action.wait > 0 && choices[index % choices.length];
+      return isChosen ? { ...step, action: { ...action, waitForStore: true } } : step;
+    }),
+  }));
+
 /** Delays, with these weights for short, medium and long ones. */
 function delays(...weights: [number, number, number]): fc.Arbitrary<number> {
   const arbitraries = [short, medium, long];
@@ -403,6 +433,7 @@ export const scripts = {
   core: ofCore,
   several: ofSeveral,
   quorum: ofQuorum,
+  outages: ofOutages,
   memcached: ofMemcached,
   schedule: ofFleet,
 };

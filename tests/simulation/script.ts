@@ -44,6 +44,7 @@ export type Action =
       readonly do: 'locked';
       readonly body: Body;
       readonly wait: number;
+      readonly waitForStore?: boolean;
       readonly ttl: number;
       readonly limit: number;
       readonly maxHold?: number | undefined;
@@ -52,6 +53,7 @@ export type Action =
       readonly do: 'once';
       readonly body: Body;
       readonly wait: number;
+      readonly waitForStore?: boolean;
       readonly ttl: number;
       /** For how long a finished period is remembered. Default: a day. */
       readonly retain?: number | undefined;
@@ -94,6 +96,7 @@ interface Acquisition {
   /** The lease ends at the latest this long after its grant. Default: no limit. */
   readonly maxHold?: number | undefined;
   readonly wait: number;
+  readonly waitForStore?: boolean;
   readonly abortAfter: number | undefined;
   /** Whether the program uses the signal of the lease. */
   readonly observed: boolean;

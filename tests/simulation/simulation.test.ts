@@ -34,6 +34,7 @@ for (const [title, kind, usual] of [
   ['one lock on one server', 'core', 400],
   ['several locks and leaders', 'several', 100],
   ['one lock on a quorum of three servers', 'quorum', 100],
+  ['callers that wait through outages', 'outages', 150],
   ['the queue of MemcacheStore', 'memcached', 150],
 ] as const) {
   test(`no invariant breaks: ${title}`, async (context) => {

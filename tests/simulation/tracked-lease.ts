@@ -22,6 +22,8 @@ export interface Call {
   readonly limit: number;
   /** The lock in whose queue the call waits, if it waits in one. */
   readonly queue: string | undefined;
+  /** After an error of the store, the call leaves its queue, and later joins it again at the end. */
+  readonly waitForStore: boolean;
   /** The call has got its lease. */
   isServed: boolean;
   /** For `once`: the store has told the process that the period is finished. */
