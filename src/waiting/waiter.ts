@@ -9,7 +9,7 @@ import { withdrawn } from '../lease/admission.js';
 import { type AttemptOptions, LockAttempt, type Refusal } from '../lease/attempt.js';
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
-import type { Lock, LockRequest } from '../lease/request.js';
+import type { Lock } from '../lease/request.js';
 
 /**
  * How long before the end of a wait the store is asked for the last time, at most, in milliseconds. Other libraries
@@ -40,8 +40,8 @@ export interface Queue {
   timedOut(waiter: Waiter): void;
   /** The wait has ended, with a lease, with null or with an error. */
   ended(waiter: Waiter): void;
-  /** For a wait that has ended: the place that its last attempt got, unless the queue keeps it for the next caller. */
-  placeLeftBy(waiter: Waiter): Promise<LockRequest | undefined>;
+  /** Gives up the place that an attempt got, unless another caller uses it. Resolves to true if it is given up. */
+  leavePlaceOf(attempt: LockAttempt): Promise<boolean>;
 }
 
 export class Waiter implements Linked<Waiter> {

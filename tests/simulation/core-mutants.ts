@@ -186,8 +186,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'the last waiter of a process is served first',
     file: 'waiting/local-queue.ts',
-    text: 'this.#step = this.#serveFirst(first);',
-    replacement: 'while (first.next) first = first.next; this.#step = this.#serveFirst(first);',
+    text: 'await this.#serveFirst(first);',
+    replacement: 'while (first.next) first = first.next; await this.#serveFirst(first);',
   },
   {
     name: 'a waiter that is woken keeps sleeping',

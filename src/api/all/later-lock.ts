@@ -44,11 +44,10 @@ export async function acquireLaterLock(
 
 /** Resolves to false if it is certain that neither the caller's last attempt nor its joint try has held the lock. */
 async function releaseOwnAttempts(waiter?: Waiter, jointTry?: LockAttempt): Promise<boolean> {
-  const queued = waiter?.lastAttempt?.ensureReleased() ?? false;
-  if (!jointTry) return queued;
-  await Promise.all([queued, jointTry.ensureReleased()]);
+  const queued = waiter?.lastAttempt;
+  if (!jointTry) return queued?.ensureReleased() ?? false;
+  await Promise.all([queued?.ensureReleased(), jointTry.ensureReleased()]);
   // The store may have passed the lock from the try to the place that the local queue had for this caller.
-  const place = await waiter?.queue.placeLeftBy(waiter);
-  await place?.release();
+  if (queued && (await waiter.queue.leavePlaceOf(queued))) await queued.request.release();
   return true;
 }
