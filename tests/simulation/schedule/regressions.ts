@@ -30,7 +30,9 @@ const deadly: Body = {
   fault: { early: 400, action: { do: 'kill', ms: 100 } },
 };
 
-export const fleetRegressions: readonly { title: string; script: FleetScript }[] = [
+type Regression = { title: string; script: FleetScript };
+
+export const fleetRegressions: readonly Regression[] = [
   {
     title: 'no retry is expected of a server whose own body hangs after the lease is lost',
     script: {
@@ -91,27 +93,29 @@ export const fleetRegressions: readonly { title: string; script: FleetScript }[]
       ],
     },
   },
-  {
-    title:
-      'a new process does not report a run whose lock has just expired while another waits for it',
-    script: {
-      ...fleet,
-      seed: 1397214354,
-      timetable: { pattern: '10s', interval: 10_000 },
-      store: { ...fleet.store, ordered: false, knowsLife: false, latency: 2 },
-      clocks: [0, 0],
-      bodies: [
-        { ms: 0, end: 'returns', onAbort: 'throws' },
-        {
-          ms: 0,
-          end: 'hangs',
-          onAbort: 'ignores',
-          fault: { early: 400, action: { do: 'stop', ms: 0, wait: 5_000 } },
-        },
-      ],
-      steps: [{ after: 5_012, server: 0, action: { do: 'stop', ms: 20_694, wait: 5_000 } }],
-    },
-  },
+  // With about half of all seeds, the new process looks at the lock between its expiry and the next grant.
+  ...[1, 2, 3, 4, 5, 6, 7, 8].map(
+    (seed): Regression => ({
+      title: `a new process does not report a run whose lock has just expired while another waits for it, seed ${seed}`,
+      script: {
+        ...fleet,
+        seed,
+        timetable: { pattern: '10s', interval: 10_000 },
+        store: { ...fleet.store, ordered: false, knowsLife: false, latency: 2 },
+        clocks: [0, 0],
+        bodies: [
+          { ms: 0, end: 'returns', onAbort: 'throws' },
+          {
+            ms: 0,
+            end: 'hangs',
+            onAbort: 'ignores',
+            fault: { early: 400, action: { do: 'stop', ms: 0, wait: 5_000 } },
+          },
+        ],
+        steps: [{ after: 5_012, server: 0, action: { do: 'stop', ms: 20_694, wait: 5_000 } }],
+      },
+    }),
+  ),
   {
     title: 'a run is not missed if its record arrives just after the next run is due',
     script: {
