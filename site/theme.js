@@ -20,6 +20,7 @@ export const manual = {
     'docs/once.md',
     'docs/exactly-once.md',
     'docs/sharing.md',
+    'docs/recipes.md',
   ],
   Command: ['docs/cli.md', 'docs/status.md'],
   Stores: [
@@ -49,7 +50,6 @@ export const manual = {
     'docs/telemetry.md',
     'docs/troubleshooting.md',
     'docs/guarantees.md',
-    'docs/rare-limits.md',
     'docs/scale.md',
   ],
   More: ['examples/README.md', 'bench/RESULTS.md', 'CHANGELOG.md', 'SECURITY.md'],

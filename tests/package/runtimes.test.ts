@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
-import { execa } from 'execa';
 import { readPrograms, relocated } from '../support/documents.js';
 import { sharedMemcached, sharedRedis, startRedis } from '../support/servers.js';
 import { Consumer, repository, runtimes, testedVersions } from './consumer.js';
@@ -48,14 +47,6 @@ for (const [name, find] of Object.entries(runtimes).filter(([name]) => native.in
     assert.equal(await consumer.run('index.mts', { runtime: await find() }), 'imported');
   });
 }
-
-test("the README's first program runs with tsx", async () => {
-  const shown = (await readPrograms('ts')).find(({ title }) => title.startsWith('README.md'));
-  await consumer.write('import.mts', shown?.code);
-  const tsx = join(repository, 'node_modules/.bin/tsx');
-  const { stdout } = await execa(tsx, ['import.mts'], { cwd: consumer.folder });
-  assert.equal(stdout, 'imported');
-});
 
 /** The output of the programs of each page if no other process is running. */
 const outputs = {

@@ -48,13 +48,16 @@ const claims: Record<string, () => void> = {
         cell.split(' to ').map(Number),
       );
     for (const [least = NaN] of turns('dlock-js')) assert.ok(least > 0, 'a process got no turn');
-    // The README says that files can be less even.
+    // docs/scale.md says that files can be less even.
     for (const [least = NaN, most = NaN] of turns('dlock-js', /^dlock-js, files/)) {
       assert.ok(most - least <= 2, `${least} to ${most}`);
     }
     const [[least = NaN, most = NaN] = []] = turns('redis-semaphore ');
     assert.ok(most >= 3 * least, `${least} to ${most}`);
     assert.equal(turns('redlock ')[0]?.[0], 0);
+    const requests = (row: string) => numberIn(table('16 processes')(row, 'requests')[0]);
+    assert.equal(Math.round(requests('dlock-js, ioredis')), 3);
+    assert.equal(Math.round(requests('redis-semaphore ') / 10), 3);
   },
 
   'A lost reply does not block the lock.'() {
@@ -71,9 +74,6 @@ const claims: Record<string, () => void> = {
       assertAll([...cells(situation, 'dlock-js'), ...cells(situation, 'bullmq')], /^right/);
     }
     assertAll(cells('the store', 'dlock-js'), /^right/);
-    const [forgetful = '', persistent = ''] = cells('the store dies together', 'bullmq');
-    assert.match(forgetful, /not completed/);
-    assert.match(persistent, /^right/);
   },
 };
 

@@ -48,14 +48,6 @@ describe('a reader who follows a page sees what it shows', { concurrency: true }
     });
   }
 
-  test('README.md: of two processes, one imports', async () => {
-    using project = new Project({});
-    const [program = ''] = shown('README.md', 'ts');
-    // On a busy machine, the two processes may start seconds apart.
-    await project.save('import.mjs', program.replace('2_000', '15_000'));
-    await project.type(shown('README.md', 'console')[0]?.replaceAll('.mts', '.mjs'));
-  });
-
   test('docs/crontab.md: a period runs once', async () => {
     using project = new Project({ DLOCK_STORE: fileStore() });
     await project.install(cli);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
@@ -37,7 +37,6 @@ import { temporaryDirectory } from '../../support/servers/directories.js';
 import { sharedPostgres } from '../../support/servers/postgres.js';
 import { rememberWarnings } from '../../support/warnings.js';
 import { mysqlRecipe, postgresRecipe, settingOf } from './orm-recipes.js';
-import { shown } from './reader.js';
 
 const packages = fileURLToPath(new URL('../../node_modules', import.meta.url));
 const warnings = rememberWarnings();
@@ -201,19 +200,19 @@ interface Drizzle {
   readonly $client: { end(): Promise<void> };
 }
 
-/** The function `statement` of the program in docs/exactly-once.md that imports this driver of Drizzle. */
-function drizzleRecipe(driver: string): (text: string, values: unknown[]) => SQL {
-  const program = shown('docs/exactly-once.md', 'ts').find((code) =>
-    code.includes(`'drizzle-orm/${driver}'`),
-  );
-  const [code] = /^function statement\(.*?^\}$/ms.exec(program ?? '') ?? [];
-  assert.ok(code, `docs/exactly-once.md has no function for ${driver}`);
+/** The function `statement` of docs/exactly-once.md. For MySQL, the page replaces its call of `split`. */
+function drizzleRecipe(type: Database['type']): (text: string, values: unknown[]) => SQL {
+  const page = readFileSync(new URL('../../../docs/exactly-once.md', import.meta.url), 'utf8');
+  const [shown] = /^function statement\(.*?^\}$/ms.exec(page) ?? [];
+  const [ofPostgres, ofMysql] = page.match(/text\.split\(.*?\)/g) ?? [];
+  assert.ok(shown && ofPostgres && ofMysql, 'docs/exactly-once.md has no recipe for Drizzle');
+  const code = type === 'postgres' ? shown : shown.replace(ofPostgres, ofMysql);
   return new Function('sql', `return ${transformSync(code, { loader: 'ts' }).code}`)(sql);
 }
 
 function openDrizzle({ type, url }: Database) {
   const db: Drizzle = type === 'postgres' ? onPostgres(url) : onMysql({ client: createPool(url) });
-  const statement = drizzleRecipe(type === 'postgres' ? 'node-postgres' : 'mysql2');
+  const statement = drizzleRecipe(type);
   return { db, statement, [Symbol.asyncDispose]: () => db.$client.end() };
 }
 

@@ -1,6 +1,6 @@
 /**
  * `npm run stress scale`: measures what many processes cost a Redis server. It compares real processes, as many as this
- * machine can run, with up to ten thousand simulated ones, and with the model of docs/scale.md.
+ * machine can run, with up to ten thousand simulated ones, and with the formulas of model.ts.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { startTaker } from '../../integration/stores/shared/turn-taker.js';

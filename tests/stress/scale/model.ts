@@ -1,4 +1,4 @@
-/** The formulas of docs/scale.md: how many requests a number of processes makes. A test compares them with the core. */
+/** Formulas for the requests of waiting processes, as "Waiting" in INTERNALS.md describes them. A test compares them with the core. */
 
 /**
  * Requests for one turn of a process that takes a lock again and again: acquire and release, and two acquires if it

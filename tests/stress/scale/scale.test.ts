@@ -1,4 +1,4 @@
-/** Compares the number of requests that the core makes with the model of docs/scale.md. */
+/** Compares the number of requests that the core makes with the formulas of model.ts. */
 import assert from 'node:assert/strict';
 import { afterEach, describe, test } from 'node:test';
 import { useClock } from '../../../src/base/clock.js';

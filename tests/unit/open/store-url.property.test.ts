@@ -121,7 +121,7 @@ const schemes = [redis, postgres, mysql, mongodb, dynamodb, etcd, memcached].fla
 /** Each piece of a password contains this mark, and no other part of a URL does. So a partial leak shows, too. */
 const mark = 'zq7xk';
 // With four separators, as in `a@b/c?d=e`, an unencoded password can spell a valid URL of another MongoDB.
-// docs/rare-limits.md names that limit.
+// docs/open.md names that limit.
 const passwords = textOf(':/@?#%&=, é', 0, 3).map((separators) =>
   ['', ...separators, ''].join(mark),
 );
