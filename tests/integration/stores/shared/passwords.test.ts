@@ -127,7 +127,10 @@ async function refuseLater(
   await revoke();
   await Promise.all([...cases].map(([client, check]) => t.test(client, check)));
   await beforeClose?.();
-  await Promise.all(closers.map((close) => close()));
+  // Dlock still repeats its releases. If mysql2's pool is logging in for one, its `end` fails with the refusal.
+  for (const closed of await Promise.allSettled(closers.map(async (close) => close()))) {
+    if (closed.status === 'rejected') assert.match(String(closed.reason), refusal);
+  }
 }
 
 const together = { concurrency: true };
