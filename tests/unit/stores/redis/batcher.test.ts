@@ -1,0 +1,20 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Batcher } from '../../../../src/stores/redis/batcher.js';
+
+/** The answers to two requests whose batch gets this reply. */
+function answersTo(reply: unknown): Promise<unknown[]> {
+  const batcher = new Batcher(async () => reply, 2);
+  return Promise.all(['a', 'b'].map((key) => batcher.send([key], [], async () => 'sent alone')));
+}
+
+test('a request that the batch has not carried out is sent alone', async () => {
+  assert.deepEqual(await answersTo([0, 1]), ['sent alone', 1]);
+  assert.deepEqual(await answersTo(['1', '0']), [1, 'sent alone']);
+});
+
+test('only a list can confirm the requests of a batch', async () => {
+  for (const reply of ['01', '1.0', Buffer.of(1, 1), { 0: 1 }, 1, null]) {
+    assert.deepEqual(await answersTo(reply), ['sent alone', 'sent alone'], String(reply));
+  }
+});
