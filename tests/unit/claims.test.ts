@@ -83,3 +83,14 @@ test('each claim of the README has a test', () => {
 });
 
 for (const [claim, check] of Object.entries(claims)) test(claim, check);
+
+test('the README says how much longer a free lock takes than with the peers', () => {
+  const time = (row: string) => numberIn(table('One after another')(row, 'µs')[0]);
+  const ratioTo = (peer: string) => time('dlock-js, ioredis') / time(peer);
+  assert.equal(
+    /([\d.]+) times as long as with redlock/.exec(why)?.[1],
+    ratioTo('redlock ').toFixed(1),
+  );
+  assert.match(why, /twice as long as with redis-semaphore/);
+  assert.equal(Math.round(ratioTo('redis-semaphore ')), 2);
+});
