@@ -13,8 +13,14 @@ test('a request that the batch has not carried out is sent alone', async () => {
   assert.deepEqual(await answersTo(['1', '0']), [1, 'sent alone']);
 });
 
-test('only a list can confirm the requests of a batch', async () => {
-  for (const reply of ['01', '1.0', Buffer.of(1, 1), { 0: 1 }, 1, null]) {
+test('only a list with one answer for each request can confirm a batch', async () => {
+  for (const reply of ['01', '1.0', Buffer.of(1, 1), { 0: 1 }, 1, null, [1], [1, 1, 1]]) {
     assert.deepEqual(await answersTo(reply), ['sent alone', 'sent alone'], String(reply));
+  }
+});
+
+test('a value that merely converts to 1 does not confirm a request', async () => {
+  for (const answer of ['01', '0x1', '1.0', [1]]) {
+    assert.deepEqual(await answersTo([answer, 1]), ['sent alone', 1], JSON.stringify(answer));
   }
 });
