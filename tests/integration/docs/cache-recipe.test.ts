@@ -1,4 +1,4 @@
-/** Runs the program of docs/recipes.md that fills a cache, in three processes with 200 requests each. */
+/** Runs the program of docs/recipes.md that fills a cache, in several processes with 200 requests each. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createClient } from 'redis';
@@ -68,4 +68,21 @@ describe('600 requests find the cache empty', { concurrency: true }, () => {
       assert.equal(workers().length, fate === 'succeeds' ? 1 : 2);
     });
   }
+});
+
+test('if the work hangs, another process fills the cache before its wait ends', async () => {
+  await using server = await startRedis();
+  using project = new Project({});
+  const healthy = relocated(recipe, { '127.0.0.1:6379': new URL(server.url).host });
+  const hang = "function hang() { console.log('hanging'); return sleep(3_600_000); }";
+  await project.save('hanging.mjs', hang + healthy.replace('await sleep(300', 'await hang(300'));
+  await project.save('healthy.mjs', healthy);
+
+  const first = project.start('hanging.mjs');
+  await first.prints(1);
+  assert.equal(first.printed(), 'hanging\n');
+  const second = project.start('healthy.mjs');
+  await second.prints(1);
+  await second.ends();
+  assert.equal(second.printed(), 'new\n');
 });
