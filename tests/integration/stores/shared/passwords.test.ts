@@ -129,7 +129,7 @@ async function refuseLater(
   await beforeClose?.();
   // Dlock still repeats its releases. If mysql2's pool is logging in for one, its `end` fails with the refusal.
   for (const closed of await Promise.allSettled(closers.map(async (close) => close()))) {
-    if (closed.status === 'rejected') assert.match(String(closed.reason), refusal);
+    if (closed.status === 'rejected') assert.match(String(closed.reason), /Access denied/);
   }
 }
 
