@@ -74,6 +74,7 @@ test('if the work hangs, another process fills the cache before its wait ends', 
   await using server = await startRedis();
   using project = new Project({});
   const healthy = relocated(recipe, { '127.0.0.1:6379': new URL(server.url).host });
+  // The timer keeps the process and its lease alive. With a bare promise, this test would pass without `maxHold`.
   const hang = "function hang() { console.log('hanging'); return sleep(3_600_000); }";
   await project.save('hanging.mjs', hang + healthy.replace('await sleep(300', 'await hang(300'));
   await project.save('healthy.mjs', healthy);
