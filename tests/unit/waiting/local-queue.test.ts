@@ -446,3 +446,13 @@ test('a waiting caller is woken even if the release of an earlier lease is answe
   const outcome = await Promise.race([waiting, clock.advance(100).then(() => 'it sleeps')]);
   assert.notEqual(outcome, 'it sleeps');
 });
+
+test('a wait that begins in the same tick as a release leaves no timer behind', async () => {
+  const lease = await acquire(store, 'import');
+  const takeTurn = () => acquire(store, 'import', { wait: '10m' }).then((each) => each.release());
+  const second = takeTurn();
+  await clock.advance(50);
+  await clock.passing(Promise.all([lease.release(), takeTurn(), second]));
+  await clock.advance(5_000);
+  assert.equal(clock.timers.size, 0);
+});
