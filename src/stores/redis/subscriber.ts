@@ -170,8 +170,10 @@ export class RedisSubscriber {
   }
 
   async #openMailbox(connection: SubscriberConnection): Promise<void> {
+    // To subscribe, a closed Sentinel client of node-redis would open a new connection, and nothing would close that.
+    if (connection !== this.#connection) return;
     await connection.subscribe(this.mailbox);
-    // A connection that was replaced may still get here.
+    // The connection may have been replaced meanwhile.
     if (connection === this.#connection) this.#hasMailbox = true;
   }
 

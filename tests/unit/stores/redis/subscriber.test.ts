@@ -161,3 +161,15 @@ test('a watcher that comes just as the connection fails does not keep the others
   await using _second = await second;
   await using _first = await first;
 });
+
+test('a connection that is closed while it connects subscribes to nothing', async () => {
+  let finish = () => {};
+  const slow = () => new Promise<void>((resolve) => (finish = resolve));
+  const { subscriber, subscribed } = subscriberWith([slow], 10);
+  const watching = subscriber.watch('a', () => {});
+  // The time limit of a subscription keeps no process alive.
+  await Promise.all([assert.rejects(watching, /not subscribed/), pause(20)]);
+  finish();
+  await settled();
+  assert.deepEqual(subscribed, [[]]);
+});
