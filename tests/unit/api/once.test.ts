@@ -5,10 +5,11 @@ import { tryAcquire } from '../../../src/api/acquire.js';
 import { once } from '../../../src/api/once.js';
 import { settled } from '../../../src/api/settled.js';
 import type { Lease, OnceOptions, Run } from '../../../src/index.js';
+import { openStore } from '../../../src/open/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { altered } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';
-import { never } from '../../support/scripted-store.js';
+import { cut, never } from '../../support/scripted-store.js';
 import { rememberWarnings } from '../../support/warnings.js';
 
 const warnings = rememberWarnings();
@@ -227,3 +228,23 @@ for (const isFinished of [true, false]) {
     if (isFinished) assert.equal(error, signal?.reason);
   });
 }
+
+test('once says "done" if the store fails right after it has confirmed the mark', async () => {
+  await run({ retain: 20_000 });
+  let extensions = 0;
+  const failing = altered(store, {
+    extend: (...request) => (++extensions > 1 ? Promise.reject(cut) : store.extend(...request)),
+  });
+  assert.deepEqual(await once(failing, 'hook', 'id', () => 1), done);
+  assert.equal(extensions, 2);
+});
+
+test('once does not repeat the mark on a store that has been closed', async () => {
+  const opened = await openStore('memory:');
+  const start = clock.monotonic();
+  await assert.rejects(clock.passing(once(opened, 'hook', 'id', () => opened.close())), {
+    name: 'StoreError',
+    message: /^The work was done.*the store has been closed$/,
+  });
+  assert.ok(clock.monotonic() - start < 1_000);
+});
