@@ -1,6 +1,6 @@
 /** A timer that can be set again, either for a `Moment` of `now()` or for a number of milliseconds. */
-import { AsyncResource } from 'node:async_hooks';
 import { clock, epoch, type Moment, now, type TimerKind } from './clock.js';
+import { Context } from './context.js';
 import { callBack } from './next-tick.js';
 
 /**
@@ -16,7 +16,7 @@ const longestDelay = 1_000;
 const dueTogether = new Map<Moment, Set<Alarm>>();
 
 /** Calls back once, in the async context in which it was created. */
-export class Alarm extends AsyncResource {
+export class Alarm extends Context {
   readonly #ring: () => void;
   readonly #kind: TimerKind;
   #timer: unknown;

@@ -2,8 +2,8 @@
  * Limits how many attempts a store has in flight. The others wait here, and not in the store's client: so renewals and
  * releases, which skip this line, find a free connection, and an attempt whose caller has given up is never sent.
  */
-import { AsyncResource } from 'node:async_hooks';
 import { clock, type Moment, now } from '../base/clock.js';
+import { Context } from '../base/context.js';
 import { Line, type Linked } from '../base/line.js';
 import type { LockStore } from '../store.js';
 
@@ -78,7 +78,7 @@ class Admission {
     if (this.#hasRoom) return this.#send(send);
     this.#awaitedUntil = Math.max(this.#awaitedUntil, caller.start + caller.timeout);
     this.#recheckSoon();
-    const context = new AsyncResource('dlock.Admission');
+    const context = new Context('dlock.Admission');
     return new Promise((resolve, reject) => {
       const sendLater = () => resolve(context.runInAsyncScope(() => this.#send(send)));
       this.#lines[kind].push({ caller, send: sendLater, reject });

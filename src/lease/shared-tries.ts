@@ -3,8 +3,8 @@
  * one of them asks, and its refusal counts for all that were waiting at that moment. A later caller needs a later
  * request, since the lock may have come free before its call.
  */
-import { AsyncResource } from 'node:async_hooks';
 import { clock, type Moment, now } from '../base/clock.js';
+import { Context } from '../base/context.js';
 import type { Attempt, LockStore } from '../store.js';
 import type { Caller } from './admission.js';
 
@@ -71,7 +71,7 @@ class Tries {
   }
 
   join({ request, caller, send }: Try): Promise<Attempt> {
-    const context = new AsyncResource('dlock.Try');
+    const context = new Context('dlock.Try');
     return new Promise((resolve, reject) => {
       this.#waiting ??= new Set();
       const sendLater = () => context.runInAsyncScope(send);

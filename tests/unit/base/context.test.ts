@@ -1,7 +1,7 @@
 /** Requests, events and abort listeners see the AsyncLocalStorage values of their own caller only. */
 
 import assert from 'node:assert/strict';
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource, createHook } from 'node:async_hooks';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { describe, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
@@ -10,6 +10,7 @@ import { pause, useClock } from '../../../src/base/clock.js';
 import type { LockStore } from '../../../src/store.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { altered, eventually } from '../../../src/testing/fixture.js';
+import { DistantStore } from '../../support/distant-store.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';
 import { collectGarbage } from '../../support/gc.js';
 
@@ -148,4 +149,22 @@ describe('the async context of a caller', () => {
     await forever.release();
     await ((await others[1]) as Awaited<ReturnType<typeof acquire>>).release();
   });
+});
+
+test("every async resource tells Jest's --detectOpenHandles that it keeps no process alive", async (t) => {
+  const hasRef = new Map<string, unknown>();
+  const init = (_id: number, type: string, _trigger: number, resource: object) => {
+    const isOurs = resource instanceof AsyncResource && type.startsWith('dlock');
+    if (isOurs) hasRef.set(`${type} ${resource.constructor.name}`, Object(resource).hasRef?.());
+  };
+  const hook = createHook({ init }).enable();
+  t.after(() => hook.disable());
+  const store = Object.assign(new DistantStore(new MemoryStore()), { sharesRefusals: true });
+  store.maxAttemptsInFlight = 4;
+  const calls = ['a', 'a', 'b', 'c', 'd', 'e'].map((name) => locked(store, name, () => {}));
+  await clock.passing(Promise.all(calls));
+  const read = () => locked(store, 'page', () => {}, { limit: Infinity, wait: 1_000 });
+  await clock.passing(Promise.all([read(), read(), read()]));
+  assert.equal(hasRef.size, 4, 'alarms, shared tries, admission and bursts each make one');
+  for (const [type, answer] of hasRef) assert.equal(answer, false, type);
 });
