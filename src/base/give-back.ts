@@ -2,6 +2,7 @@
 import { clock, idlePause } from './clock.js';
 import { growingPauses } from './pauses.js';
 import type { PendingRequests } from './pending.js';
+import { Sleep } from './sleep.js';
 
 /** A request that may have taken its lock, or may take it later, although no caller has the lease. */
 export interface AbandonedRequest {
@@ -30,6 +31,9 @@ export async function giveBack(request: AbandonedRequest): Promise<void> {
   const { acquires, ttl, longestPause, release } = request;
   const begun = clock.monotonic();
   const settled = acquires.settled();
+  // With `Promise.race`, each pause would leave a listener on `settled`, for as long as the acquire hangs.
+  let sleep: Sleep | undefined;
+  void settled.then(() => sleep?.end());
   const pauses = () => growingPauses(shortestPause, longestPause);
   const isAnswered = (pause: number) =>
     release(pause).then(
@@ -39,7 +43,9 @@ export async function giveBack(request: AbandonedRequest): Promise<void> {
   for (const pause of pauses()) {
     if (acquires.end < Infinity || clock.monotonic() >= begun + ttl) break;
     await isAnswered(pause);
-    await Promise.race([idlePause(pause), settled]);
+    if (acquires.end < Infinity) break;
+    sleep = new Sleep(pause, 'idle');
+    await sleep.over;
   }
   await settled;
   const forgotten = Math.max(begun, acquires.end) + ttl;

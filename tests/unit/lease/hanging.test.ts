@@ -1,0 +1,59 @@
+/** A request that hangs in the client keeps little memory, and no more as time passes. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { acquire, type LockStore, tryAcquire } from '../../../src/index.js';
+import { settled, useFakeClock } from '../../support/fake-clock.js';
+import { collectGarbage } from '../../support/gc.js';
+import { cut } from '../../support/scripted-store.js';
+
+const clock = useFakeClock();
+/** The client's queue, which keeps each request alive. */
+const queue: unknown[] = [];
+const hang = () => new Promise<never>((resolve) => queue.push(resolve));
+const fail = () => Promise.reject(cut);
+const granted = async () => ({ granted: true }) as const;
+
+const storeWith = (methods?: Partial<LockStore>): LockStore => ({
+  ttl: 3_600_000,
+  acquire: hang,
+  extend: hang,
+  release: fail,
+  ...methods,
+});
+
+const calls: Record<string, () => Promise<unknown>> = {
+  'a try': () => tryAcquire(storeWith(), 'x'),
+  'a wait': () => acquire(storeWith(), 'x'),
+  'an aborted try'() {
+    const controller = new AbortController();
+    const call = tryAcquire(storeWith(), 'x', { signal: controller.signal });
+    controller.abort(new Error('the user has left'));
+    return call;
+  },
+  'a release': () =>
+    acquire(storeWith({ acquire: granted, release: hang }), 'x').then((lease) => lease.release()),
+};
+
+for (const [what, call] of Object.entries(calls)) {
+  test(`the error of ${what} is collected while its request hangs`, async () => {
+    const error = await clock.passing(call().then(assert.fail, (each) => new WeakRef(each)));
+    await settled();
+    collectGarbage();
+    assert.equal(error.deref(), undefined);
+  });
+}
+
+test('the releases for an attempt that hangs leave nothing behind', async () => {
+  const store = storeWith({ timeout: 100 });
+  const tries = Array.from({ length: 20 }, (_, index) => tryAcquire(store, `order ${index}`));
+  await clock.passing(Promise.allSettled(tries));
+  async function heapAfter(ms: number): Promise<number> {
+    await clock.advance(ms);
+    collectGarbage();
+    return process.memoryUsage().heapUsed;
+  }
+  const before = await heapAfter(10_000);
+  // These are more than 10,000 pauses. A listener for each would take several megabytes.
+  const growth = (await heapAfter(50_000)) - before;
+  assert.ok(growth < 1_000_000, `the heap has grown by ${growth} bytes`);
+});
