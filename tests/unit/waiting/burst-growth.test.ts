@@ -1,0 +1,75 @@
+/** The bursts through a pool grow while readers fall behind, unless the pool is full. */
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { pause } from '../../../src/base/clock.js';
+import { type LockStore, locked } from '../../../src/index.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { QuorumStore } from '../../../src/stores/quorum/index.js';
+import { poolCapacity } from '../../../src/stores/redis/capacity.js';
+import { answeredAfter, DistantStore } from '../../support/distant-store.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+
+const clock = useFakeClock();
+const newPool = () =>
+  Object.assign(new DistantStore(new MemoryStore()), { dlockMostTogether: poolCapacity });
+let store: ReturnType<typeof newPool>;
+beforeEach(() => {
+  store = newPool();
+  store.fates.x = answeredAfter(60);
+});
+
+/** Lets readers arrive at a steady rate, and asserts that all of them read. */
+async function read(count: number, perSecond: number, through: LockStore = store): Promise<void> {
+  const readers = Array.from({ length: count }, async (_, index) => {
+    await pause((1_000 * index) / perSecond);
+    return locked(through, 'x', () => {}, { limit: Infinity, wait: 3_000 });
+  });
+  const outcomes = await clock.passing(Promise.all(readers));
+  assert.ok(outcomes.every(({ ran }) => ran));
+}
+
+const largestBurst = () => Math.max(...store.rounds.splice(0));
+
+test('readers keep up with 150 a second at 60 ms, where four in each round trip are 67', async () => {
+  await read(900, 150);
+});
+
+test('bursts stay at four while the readers keep up', async () => {
+  await read(20, Infinity);
+  assert.equal(largestBurst(), 4);
+});
+
+test('bursts double up to 40, and begin at four again after a quiet second', async () => {
+  await read(400, Infinity);
+  assert.deepEqual([...new Set(store.rounds)].slice(0, 6), [1, 4, 8, 16, 32, 40]);
+  assert.equal(largestBurst(), 40);
+  await clock.advance(1_000);
+  await read(20, Infinity);
+  assert.equal(largestBurst(), 4);
+});
+
+test('bursts stay small if they wait for the connections of a small pool', async () => {
+  const freeAt = [0, 0];
+  store.fates.x = (send) => {
+    const start = Math.max(clock.monotonic(), Number(freeAt.shift()));
+    freeAt.push(start + 40);
+    return answeredAfter(start + 40 - clock.monotonic())(send);
+  };
+  await read(120, Infinity);
+  assert.equal(largestBurst(), 8);
+});
+
+test('bursts still grow after a failover to a server that is farther away', async () => {
+  store.fates.x = (send) => send();
+  await read(20, Infinity);
+  store.fates.x = answeredAfter(60);
+  await read(900, 150);
+});
+
+test('the bursts of a quorum grow only if all members allow it', async () => {
+  await read(400, Infinity, new QuorumStore([store, newPool()]));
+  assert.equal(largestBurst(), 40);
+  const fixed = Object.assign(newPool(), { dlockMostTogether: { oneLock: 4, severalLocks: 4 } });
+  await read(150, Infinity, new QuorumStore([store, fixed]));
+  assert.equal(largestBurst(), 4);
+});
