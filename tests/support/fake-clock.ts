@@ -1,7 +1,7 @@
 /** A clock for tests. Its time only advances when a test says so. It can also be set, and suspended. */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach } from 'node:test';
-import { type Clock, useClock } from '../../src/base/clock.js';
+import { type Clock, type TimerKind, useClock } from '../../src/base/clock.js';
 
 /**
  * Call it at the top of a test file. The returned clock replaces that of the library during each test, and starts anew
@@ -17,6 +17,7 @@ export function useFakeClock(): FakeClock {
 interface Timer {
   readonly at: number;
   readonly callback: () => void;
+  readonly kind: TimerKind;
 }
 
 const startMonotonic = 1_000;
@@ -43,15 +44,19 @@ export class FakeClock implements Clock {
     return this.#wall;
   }
 
-  setTimer(callback: () => void, ms: number): unknown {
+  setTimer(callback: () => void, ms: number, kind: TimerKind = 'awaited'): unknown {
     // Node.js limits the delay of a timer to this.
-    const timer = { at: this.#monotonic + Math.min(Math.max(1, ms), 2 ** 31 - 1), callback };
+    const timer = { at: this.#monotonic + Math.min(Math.max(1, ms), 2 ** 31 - 1), callback, kind };
     this.timers.add(timer);
     return timer;
   }
 
   clearTimer(timer: unknown): void {
     this.timers.delete(timer as Timer);
+  }
+
+  get keepsProcessAlive(): boolean {
+    return [...this.timers].some(({ kind }) => kind === 'awaited');
   }
 
   /** Advances time. Timers fire in order, and resolved promises continue before the next timer. */

@@ -233,7 +233,8 @@ test('once says "done" if the store fails right after it has confirmed the mark'
   await run({ retain: 20_000 });
   let extensions = 0;
   const failing = altered(store, {
-    extend: (...request) => (++extensions > 1 ? Promise.reject(cut) : store.extend(...request)),
+    extend: (name, token, ttl) =>
+      ++extensions > 1 ? Promise.reject(cut) : store.extend(name, token, ttl),
   });
   assert.deepEqual(await once(failing, 'hook', 'id', () => 1), done);
   assert.equal(extensions, 2);

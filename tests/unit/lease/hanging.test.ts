@@ -36,7 +36,12 @@ const calls: Record<string, () => Promise<unknown>> = {
 
 for (const [what, call] of Object.entries(calls)) {
   test(`the error of ${what} is collected while its request hangs`, async () => {
-    const error = await clock.passing(call().then(assert.fail, (each) => new WeakRef(each)));
+    const error = await clock.passing(
+      call().then(
+        () => assert.fail('it has succeeded'),
+        (each) => new WeakRef(each),
+      ),
+    );
     await settled();
     collectGarbage();
     assert.equal(error.deref(), undefined);

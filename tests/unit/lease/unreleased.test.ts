@@ -1,0 +1,284 @@
+/** A lock that only a failed request of this process holds is not reported as "held". */
+import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { beforeEach, describe, test } from 'node:test';
+import { pause } from '../../../src/base/clock.js';
+import {
+  AcquireTimeoutError,
+  acquire,
+  type LockStore,
+  once,
+  StoreError,
+  settled,
+  tryAcquire,
+  tryAcquireAll,
+} from '../../../src/index.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { thief } from '../../../src/testing/fixture.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+import { cut, never } from '../../support/scripted-store.js';
+
+type Operation = 'acquire' | 'extend' | 'release';
+/** Decides what becomes of a request. `send` passes it on to the server. */
+type Fate = <T>(send: () => Promise<T>) => Promise<T>;
+
+const pass: Fate = (send) => send();
+const fail: Fate = () => Promise.reject(cut);
+const hang: Fate = () => never;
+const loseReply: Fate = (send) => send().then(() => fail(send));
+const arriveAfter =
+  (ms: number): Fate =>
+  (send) =>
+    pause(ms).then(send);
+
+const clock = useFakeClock();
+let memory: MemoryStore;
+let store: LockStore;
+let fates: Partial<Record<Operation, Fate>>;
+let sent: Operation[];
+
+beforeEach(() => {
+  memory = new MemoryStore();
+  fates = {};
+  sent = [];
+  const request = <T>(operation: Operation, send: () => Promise<T>) => {
+    sent.push(operation);
+    return (fates[operation] ?? pass)(send);
+  };
+  store = {
+    ttl: 600_000,
+    acquire: (...all) => request('acquire', () => memory.acquire(...all)),
+    extend: (name, token, ttl) => request('extend', () => memory.extend(name, token, ttl)),
+    release: (...all) => request('release', () => memory.release(...all)),
+  };
+});
+
+/**
+ * Makes `calls` during an outage. The store is back just after a round of background releases has failed, when their
+ * pauses have grown to seconds.
+ */
+async function duringOutage(calls: () => Promise<unknown>[], acquire = fail): Promise<void> {
+  fates = { acquire, extend: fail, release: fail };
+  await clock.passing(Promise.allSettled(calls()));
+  await clock.advance(10_000);
+  sent = [];
+  await clock.eventually('a release is sent', () => sent.length > 0);
+  [fates, sent] = [{}, []];
+}
+
+const tries = (length: number, name = 'x') => Array.from({ length }, () => tryAcquire(store, name));
+const tryNow = (name = 'x') => clock.passing(tryAcquire(store, name));
+const holdElsewhere = (name = 'x') => memory.acquire(name, thief, 600_000);
+const count = (operation: Operation) => sent.filter((each) => each === operation).length;
+
+describe('a try', () => {
+  test('sends one request on a healthy store, whether it is granted or refused', async () => {
+    assert.ok(await tryNow());
+    assert.equal(await tryNow(), null);
+    assert.deepEqual(sent, ['acquire', 'acquire']);
+  });
+
+  test('gets the lock after a lost reply', async () => {
+    await duringOutage(() => tries(1), loseReply);
+    assert.ok(await tryNow());
+    assert.deepEqual(sent, ['acquire', 'release', 'acquire']);
+  });
+
+  test('gets the lock after a failed release that followed many failed tries', async () => {
+    const lease = await acquire(store, 'x');
+    await duringOutage(() => [...tries(100), pause(10).then(() => lease.release())]);
+    assert.ok(await tryNow());
+  });
+
+  test('gets the lock after a failed release, while the first background release hangs', async () => {
+    const lease = await acquire(store, 'x');
+    const outcomes = [fail, hang];
+    fates.release = (send) => (outcomes.shift() ?? pass)(send);
+    await assert.rejects(lease.release(), StoreError);
+    await clock.advance(10);
+    assert.ok(await tryNow());
+  });
+
+  test('gets the lock if a background release frees it while the refusal is on its way', async () => {
+    Object.assign(store, { timeout: 20_000 });
+    await duringOutage(() => tries(1), loseReply);
+    fates.acquire = (send) => {
+      fates = {};
+      return send().finally(() => settled(store, { wait: 19_000 }));
+    };
+    assert.ok(await tryNow());
+  });
+
+  test('gets a lock that is reserved for a place which this process could not give up', async () => {
+    await holdElsewhere();
+    const waiting = acquire(store, 'x', { wait: 100 });
+    fates.release = fail;
+    await assert.rejects(clock.passing(waiting), AcquireTimeoutError);
+    await clock.advance(1);
+    await memory.release('x', thief);
+    fates = {};
+    assert.ok(await tryNow());
+  });
+
+  test('gives null if another process holds the lock, and sends one request from then on', async () => {
+    await holdElsewhere();
+    await duringOutage(() => tries(1));
+    assert.deepEqual([await tryNow(), await tryNow()], [null, null]);
+    assert.deepEqual(sent, ['acquire', 'release', 'acquire', 'acquire']);
+  });
+
+  test('gets a free lock without waiting for a release', async () => {
+    await duringOutage(() => tries(1));
+    assert.ok(await tryNow());
+    assert.deepEqual(sent, ['acquire']);
+  });
+
+  test('rejects with the cause if the release fails, and leaves nothing to give back', async () => {
+    await duringOutage(() => tries(1), loseReply);
+    fates.release = fail;
+    await assert.rejects(tryNow(), { name: 'StoreError', operation: 'acquire', cause: cut });
+    [fates, sent] = [{}, []];
+    await clock.passing(settled(store));
+    assert.deepEqual(sent, ['release']);
+  });
+
+  test('does not ask again after its timeout', async () => {
+    await duringOutage(() => tries(1), loseReply);
+    fates = { acquire: arriveAfter(1_000), release: arriveAfter(4_500) };
+    await assert.rejects(tryNow(), /no answer within 5000 ms/);
+    await clock.advance(10_000);
+    assert.equal(count('acquire'), 1);
+  });
+
+  test('releases nothing if its refusal arrives after an abort', async () => {
+    await duringOutage(() => tries(1), loseReply);
+    fates.acquire = arriveAfter(20);
+    const controller = new AbortController();
+    const aborted = tryAcquire(store, 'x', { signal: controller.signal });
+    controller.abort();
+    await assert.rejects(aborted, { name: 'AbortError' });
+    await clock.advance(30);
+    assert.equal((await holdElsewhere()).granted, false);
+  });
+
+  test('does not free a lock before its minHold has passed', async () => {
+    const lease = await acquire(store, 'x', { minHold: 60_000 });
+    fates = { extend: fail, release: fail };
+    await assert.rejects(clock.passing(lease.release()), StoreError);
+    [fates, sent] = [{}, []];
+    assert.equal(await tryNow(), null);
+    assert.deepEqual(sent, ['acquire']);
+  });
+
+  test('does not wait for the release of a refused abort, or of a lock that tryAcquireAll gives back', async () => {
+    await holdElsewhere('y');
+    fates.release = hang;
+    assert.equal(await tryAcquireAll(store, ['x', 'y']), null);
+    const controller = new AbortController();
+    const aborted = tryAcquire(store, 'y', { signal: controller.signal });
+    controller.abort();
+    await assert.rejects(aborted, { name: 'AbortError' });
+    assert.deepEqual([await tryNow('x'), await tryNow('y')], [null, null]);
+  });
+
+  test("does not wait for another tenant's database", async () => {
+    const tenant = new AsyncLocalStorage<string>();
+    await holdElsewhere();
+    await duringOutage(() => tenant.run('down', tries, 1));
+    fates.release = (send) => (tenant.getStore() === 'down' ? never : send());
+    assert.equal(await tryNow(), null);
+  });
+});
+
+test('once runs a period whose lock a failed attempt has taken', async () => {
+  const run = () => once(store, 'x', 'batch 7', () => 1);
+  let attempts = 0;
+  await duringOutage(
+    () => [run()],
+    (send) => (++attempts === 1 ? send() : loseReply(send)),
+  );
+  assert.deepEqual(await clock.passing(run()), { ran: true, value: 1 });
+});
+
+describe('the releases of refused tries', () => {
+  /** Tries the locks together, and resolves to how many releases were in flight at most. */
+  async function mostInFlight(names: string[]): Promise<number> {
+    let [inFlight, most] = [0, 0];
+    fates.release = async (send) => {
+      most = Math.max(most, ++inFlight);
+      await pause(1);
+      inFlight -= 1;
+      return send();
+    };
+    for (const outcome of await clock.passing(Promise.all(names.flatMap((name) => tries(3, name)))))
+      assert.equal(outcome, null);
+    return most;
+  }
+
+  test('are shared by the callers of a lock, and are 20 at most', async () => {
+    await holdElsewhere();
+    await duringOutage(() => tries(200));
+    assert.equal(await mostInFlight(['x']), 20);
+  });
+
+  test('are only one for each further lock while 20 are in flight', async () => {
+    const names = [...'abcde'];
+    for (const name of names) await holdElsewhere(name);
+    await duringOutage(() => names.flatMap((name) => tries(20, name)));
+    assert.equal(await mostInFlight(names), 24);
+  });
+});
+
+describe('a wait', () => {
+  test('gets the lock after a failed release, without a pause', async () => {
+    const lease = await acquire(store, 'x');
+    await duringOutage(() => [lease.release()]);
+    const start = clock.monotonic();
+    assert.ok(await clock.passing(acquire(store, 'x')));
+    assert.equal(clock.monotonic(), start);
+  });
+
+  test('does not say "held" if it ends between that release and the next answer', async () => {
+    await duringOutage(() => tries(1), loseReply);
+    fates.acquire = arriveAfter(60);
+    await assert.rejects(clock.passing(acquire(store, 'x', { wait: 100 })), StoreError);
+  });
+
+  for (const [how, release] of Object.entries({ fails: fail, hangs: hang })) {
+    test(`goes on until the lock has expired if the release ${how}`, async () => {
+      await duringOutage(() => [tryAcquire(store, 'x', { ttl: 30_000 })], loseReply);
+      fates.release = release;
+      assert.ok(await clock.passing(acquire(store, 'x')));
+    });
+  }
+
+  test('is not woken by releases that free nothing', async () => {
+    await holdElsewhere();
+    await duringOutage(() => tries(1_000));
+    await assert.rejects(clock.passing(acquire(store, 'x', { wait: 100 })), AcquireTimeoutError);
+    assert.ok(count('acquire') < 15, `it has asked ${count('acquire')} times`);
+  });
+});
+
+describe('background releases keep the process alive', () => {
+  async function abandonLocks(release: Fate): Promise<void> {
+    fates = { acquire: fail, release };
+    await Promise.allSettled(tries(3));
+    await clock.advance(1);
+  }
+
+  test('while the first ones are in flight', async () => {
+    await abandonLocks(hang);
+    assert.ok(clock.keepsProcessAlive);
+  });
+
+  test('no longer once they have failed for a timeout', async () => {
+    await abandonLocks(hang);
+    await clock.advance(5_100);
+    for (let second = 0; second < 60; second++) {
+      assert.equal(clock.keepsProcessAlive, false);
+      await clock.advance(1_000);
+    }
+    assert.ok(count('release') > 10, 'they go on');
+  });
+});
