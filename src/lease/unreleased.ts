@@ -52,7 +52,7 @@ export function hasUnreleased({ store, name }: Lock): boolean {
 }
 
 /** The unreleased requests that are most likely to hold the lock. */
-export function suspectsOf({ store, name }: Lock): Unreleased[] {
+function suspectsOf({ store, name }: Lock): Unreleased[] {
   const suspects: Unreleased[] = [];
   for (const registry of registries) {
     for (const request of registry.get(store)?.get(name) ?? []) {
@@ -60,6 +60,15 @@ export function suspectsOf({ store, name }: Lock): Unreleased[] {
     }
   }
   return suspects;
+}
+
+/**
+ * Call it before an attempt. The returned function tells whether a suspect may have caused the refusal of that attempt.
+ * A suspect counts even if a background release has freed the lock while the refusal was on its way.
+ */
+export function doubtFromNow(lock: Lock): () => boolean {
+  const earlier = suspectsOf(lock);
+  return () => earlier.some(({ isRefused }) => !isRefused) || suspectsOf(lock).length > 0;
 }
 
 /** The releases that `releaseSuspects` has in flight on each store. The callers of a lock share them. */

@@ -60,6 +60,8 @@ export class Waiter implements Linked<Waiter> {
   readonly lock: Lock;
   readonly queue: Queue;
   lastAttempt: LockAttempt | undefined;
+  /** Whether the wait has run out after the lock was certainly held, and not just by a failed request of this process. */
+  hasMetHolder = false;
   readonly #waitEnd: Alarm;
   readonly #stopListening: (() => void) | undefined;
   /** Until when the wait may be prolonged for a login of the store, by the monotonic clock. */

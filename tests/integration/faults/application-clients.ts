@@ -7,6 +7,7 @@ import { openStore } from 'dlock-js/open';
 import { PostgresStore } from 'dlock-js/postgres';
 import { QuorumStore } from 'dlock-js/quorum';
 import { RedisStore } from 'dlock-js/redis';
+import { GlideStore } from 'dlock-js/valkey-glide';
 import { connected, type OpeningClient, clients as plain } from '../../support/clients.js';
 import type { stores } from '../../support/every-store.js';
 
@@ -56,7 +57,15 @@ export const clients: Record<string, Client> = {
   'ioredis 6': { server: 'redis', open: over('ioredis 6') },
   'ioredis 5': { server: 'redis', isUsual: true, open: over('ioredis 5') },
   iovalkey: { server: 'redis', open: over('iovalkey') },
-  GLIDE: { server: 'redis', open: over('glide') },
+  GLIDE: {
+    server: 'redis',
+    async open(url) {
+      const { openGlide } = await import('../../support/glide.js');
+      // After `close`, GLIDE keeps the process alive until its requests have timed out.
+      const client = await openGlide(url, { requestTimeout: 5_000 });
+      return [new GlideStore(client, options), () => client.close()];
+    },
+  },
   'memcache-client': { server: 'memcache', open: over('memcache-client') },
   pg: { server: 'postgres', isUsual: true, open: overPg },
   'postgres.js': {

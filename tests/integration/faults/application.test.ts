@@ -54,13 +54,17 @@ class Network implements AsyncDisposable {
     for (const proxy of this.#proxies) await proxy[Symbol.asyncDispose]();
   }
 
-  #carry({ client, server }: Link): void {
+  #carry({ client, server, cut }: Link): void {
     for (const [side, from, to] of [
       ['client', client, server],
       ['server', server, client],
     ] as const) {
+      // The bytes of a connection that its client has given up are lost. If they arrived much later, they could take a
+      // lock after its last release, which docs/guarantees.md allows.
       const pass = (step: () => void) =>
-        this.#frozen.includes(side) ? this.#heldBack.push(step) : step();
+        this.#frozen.includes(side)
+          ? this.#heldBack.push(() => (client.closed ? cut() : step()))
+          : step();
       from.on('data', (bytes: Buffer) => pass(() => to.write(bytes)));
       from.once('close', () => pass(() => to.end()));
     }

@@ -99,6 +99,17 @@ describe('a try', () => {
     assert.ok(await tryNow());
   });
 
+  test('gets the lock after a grant that came later than its ttl', async () => {
+    const releases = [hang];
+    fates = { acquire: arriveAfter(2_000), release: (send) => (releases.shift() ?? pass)(send) };
+    await assert.rejects(
+      clock.passing(tryAcquire(store, 'x', { ttl: 1_000 })),
+      /only after its ttl/,
+    );
+    fates.acquire = pass;
+    assert.ok(await tryNow());
+  });
+
   test('gets the lock if a background release frees it while the refusal is on its way', async () => {
     Object.assign(store, { timeout: 20_000 });
     await duringOutage(() => tries(1), loseReply);
@@ -242,6 +253,39 @@ describe('a wait', () => {
     await duringOutage(() => tries(1), loseReply);
     fates.acquire = arriveAfter(60);
     await assert.rejects(clock.passing(acquire(store, 'x', { wait: 100 })), StoreError);
+  });
+
+  describe('with waitForStore does not say "held"', () => {
+    const waitFor = (wait: number) =>
+      clock.passing(acquire(store, 'x', { wait, waitForStore: true }));
+    const inDoubt = /^StoreError: .*a request that has failed may still hold it$/;
+    const answerAfter =
+      (ms: number): Fate =>
+      (send) =>
+        send().finally(() => pause(ms));
+
+    test('if a background release has freed the lock while the refusal was on its way', async () => {
+      fates = { acquire: loseReply, release: arriveAfter(10) };
+      await assert.rejects(tryAcquire(store, 'x'), StoreError);
+      fates.acquire = answerAfter(60);
+      await assert.rejects(waitFor(100), inDoubt);
+    });
+
+    test('if the store has granted the lock to an earlier wait that had failed', async () => {
+      fates = { acquire: answerAfter(100), release: arriveAfter(10) };
+      await assert.rejects(waitFor(50), StoreError);
+      await assert.rejects(waitFor(200), inDoubt);
+    });
+  });
+
+  test('says "held" on a busy lock whose grant has come too late for the caller before it', async () => {
+    await memory.acquire('x', thief, 150);
+    fates = { acquire: arriveAfter(100), release: arriveAfter(100) };
+    const waits = [160, 250].map((wait) => acquire(store, 'x', { wait, waitForStore: true }));
+    await clock.passing(
+      Promise.all(waits.map((each) => assert.rejects(each, AcquireTimeoutError))),
+    );
+    assert.equal(count('release'), 1);
   });
 
   for (const [how, release] of Object.entries({ fails: fail, hangs: hang })) {
