@@ -8,6 +8,7 @@ import type { Lease } from '../../src/lease/lease.js';
 import type { Attempt } from '../../src/store.js';
 import type { Connection } from './connection.js';
 import { checkExclusion } from './exclusion.js';
+import { FailedReleases } from './failed-releases.js';
 import { Fairness } from './fairness.js';
 import { must } from './invariants.js';
 import { KnownHolders } from './known-holders.js';
@@ -40,6 +41,7 @@ export class Checker {
   readonly calls = new Set<Call>();
   readonly requests: RequestChecker;
   readonly fairness: Fairness;
+  readonly failedReleases: FailedReleases;
   readonly #world: World;
   readonly #servers: Servers;
   readonly #timeout: number;
@@ -61,6 +63,7 @@ export class Checker {
     this.#timeout = timeout;
     const [tokens, leases] = [this.#tokens, this.#leases];
     this.requests = new RequestChecker(servers, timeout, tokens, leases, this.#knownHolders);
+    this.failedReleases = new FailedReleases(world, servers, tokens);
     this.#orphans = new Orphans(world, servers, tokens, leases);
     this.fairness = new Fairness(world, servers.at(0), {
       // After a handover, no process knows all requests with this token.
@@ -88,6 +91,7 @@ export class Checker {
     const knowledge = { isServed: false, isToldDone: false };
     const call = { number, process, what, ...times, limit, queue, waitForStore, ...knowledge };
     this.calls.add(call);
+    this.failedReleases.began(call);
     return call;
   }
 
@@ -147,6 +151,7 @@ export class Checker {
     const mayReport = names.some((name) => this.#mayReportHeld(call, name));
     const details = `${call.what} of ${call.process.name}`;
     must(mayReport, 'an outage is never reported as "held"', details);
+    for (const name of names) this.failedReleases.reportedHeld(call, name);
     if (call.what !== 'tryAcquire') return;
     const isCurrent = names.some((name) =>
       this.#knownHolders.mayRefuseTry(call, name, this.#leases, this.#limitsUpTo(call, name)),

@@ -47,8 +47,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a lease for a caller that has stopped waiting is not released',
     file: 'waiting/local-queue.ts',
-    text: 'if (!first.resolve(lease)) first.inContext(() => lease.discard());',
-    replacement: 'first.resolve(lease);',
+    text: 'if (first.resolve(lease)) return;',
+    replacement: 'first.resolve(lease); return;',
   },
   {
     name: 'a lost lease can come back',
@@ -137,8 +137,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a failed acquire is not released',
     file: 'lease/attempt.ts',
-    text: 'if (request.isSent || (place',
-    replacement: 'if ((place',
+    text: 'request.isSent ? !request.isRefused : place',
+    replacement: 'place',
   },
   {
     name: 'an unanswered release is not repeated',
@@ -234,7 +234,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'an answer from before the call is enough to report "held"',
     file: 'waiting/local-queue.ts',
-    text: 'this.wasHeldSince(waiter.since) ||',
+    text: 'this.#heldUntil >= waiter.since ||',
     replacement: 'this.#heldUntil > 0 ||',
   },
   {

@@ -5,6 +5,7 @@
  *
  * - `checker.ts`: leases and calls after every step, and leaks at the end of a run
  * - `exclusion.ts`, `fairness.ts`, `orphans.ts`: the state of the servers after every step
+ * - `failed-releases.ts`: the refusals of a call that has reported "held"
  * - `request-checker.ts`: each request to the store, and its answer
  * - `caller.ts`, `group.ts`, `leader.ts`: the result of a call to the library
  * - `memcached/run.ts`: the real MemcacheStore and its queue
@@ -32,6 +33,7 @@ export type Invariant =
   | 'every call settles'
   | 'an outage is never reported as "held"'
   | 'a try is refused only if the lock was held during the call'
+  | 'a failed request of its own process keeps no call out'
   | 'an outage is never reported as a loss'
   // Leaks
   | 'no lock stays taken without a holder'

@@ -69,6 +69,7 @@ export class ObservedStore implements LockStore {
   async #observe<T extends Attempt | boolean>(request: Request, asked: Promise<T>): Promise<T> {
     const sent = this.#process.monotonic();
     this.#checker.requests.sent(this.#process, request, this.maxAttemptsInFlight);
+    asked.catch(() => this.#checker.failedReleases.failed(this.#process, request));
     const answer = await asked.finally(() => this.#checker.requests.settled(request));
     this.#checker.answered(this.#process, request, answer, this.#process.monotonic() - sent);
     return answer;

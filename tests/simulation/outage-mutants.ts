@@ -1,4 +1,4 @@
-/** Mutants of the option `waitForStore`. The simulation must notice each. */
+/** Mutants of the option `waitForStore`, and of the calls just after an outage. The simulation must notice each. */
 import type { Mutant } from './core.js';
 
 export const outageMutants: readonly Mutant[] = [
@@ -43,5 +43,29 @@ export const outageMutants: readonly Mutant[] = [
     file: 'api/outages.ts',
     text: 'throw outage.error;',
     replacement: 'return null;',
+  },
+  {
+    name: 'a refused try ignores the failed requests of its process',
+    file: 'lease/request.ts',
+    text: '|| !isInDoubt()) return answer;',
+    replacement: '|| true) return answer;',
+  },
+  {
+    name: 'a refused try asks again without releasing the failed requests',
+    file: 'lease/request.ts',
+    text: 'Promise.all(releaseSuspects(this))',
+    replacement: 'Promise.all([])',
+  },
+  {
+    name: 'a refused try releases the failed requests, but does not ask again',
+    file: 'lease/request.ts',
+    text: 'caller.isWaiting() ? this.#sendAttempt(caller) : answer',
+    replacement: 'answer',
+  },
+  {
+    name: 'a wait through an outage takes a failed request for another holder',
+    file: 'api/acquire.ts',
+    text: '!(isInDoubt || hasUnreleased(lock))',
+    replacement: 'true',
   },
 ];

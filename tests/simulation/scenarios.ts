@@ -392,6 +392,30 @@ const bodies: fc.Arbitrary<Action> = weighted([
   [1, evict],
 ]);
 
+/** One process takes the lock again and again, while runs of its requests fail. */
+const shortOutage = fc
+  .tuple(fc.array(fates(short, 100), { maxLength: 3 }), fc.array(fates(short, 0), { maxLength: 6 }))
+  .map((runs) => runs.flat());
+const job = { ...take, ttl: some(20_000, 1_000), wait: some(0, 0, 20, 300), hold: short };
+const jobs: fc.Arbitrary<Script> = fc
+  .record({
+    script: scriptsOf(
+      weighted([
+        [8, job],
+        [2, locked],
+        [1, stall],
+      ]),
+      medium,
+      short,
+      some(0, 0, 0, 0, 1),
+    ),
+    outages: fc.array(shortOutage, { minLength: 1, maxLength: 6 }),
+  })
+  .map(({ script, outages }) => ({
+    ...script,
+    processes: script.processes.map((traits) => ({ ...traits, fates: outages.flat() })),
+  }));
+
 /** Scripts in which about two thirds of the callers that wait use `waitForStore`. */
 const ofOutages: fc.Arbitrary<Script> = fc
   .record({
@@ -400,6 +424,7 @@ const ofOutages: fc.Arbitrary<Script> = fc
       ofSeveral,
       ofQuorum,
       scriptsOf(bodies, duration, delay, fc.nat(2)),
+      jobs,
     ),
     choices: fc.array(some(false, true, true), { minLength: 1, maxLength: 14 }),
   })

@@ -71,6 +71,8 @@ export interface Entry extends Request {
   readonly received: number;
   readonly at: number;
   readonly answer: Attempt | boolean;
+  /** The token that held the lock exclusively after the request, if one did. */
+  readonly soleHolder: string | undefined;
 }
 
 export class SimulatedServer {
@@ -181,7 +183,10 @@ export class SimulatedServer {
       }
       const decided = this.#decided;
       if (decided !== undefined) {
-        this.log.push({ ...request, received, at: this.#world.now, answer: decided });
+        const at = this.#world.now;
+        const holders = this.holdersOf(request.name).living(at);
+        const soleHolder = holders.find((each) => each.limit === 1 && !each.isReservation)?.token;
+        this.log.push({ ...request, received, at, answer: decided, soleHolder });
       }
       answer(result);
     };
