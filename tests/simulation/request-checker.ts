@@ -169,6 +169,8 @@ export class RequestChecker {
         ({ process: holder, status, lease }) =>
           holder === process && status === 'open' && lease.name === name && lease.held,
       )
+      // A lease can be adopted while the attempt is already waiting for admission.
+      .filter(({ lease }) => this.#tokens.handedOverAt(lease.token) === undefined)
       .map(({ limit }) => limit);
     if (excludes(limits, limit))
       this.#report('a process does not ask for a lock that it keeps taken itself', name);
