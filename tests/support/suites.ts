@@ -42,6 +42,8 @@ const nightly = [
   'tests/stress/scale/scale.test.ts',
   'tests/stress/weather/mutants.serial.test.ts',
   // Rare clients and settings.
+  'tests/integration/faults/application/opened.test.ts',
+  'tests/integration/faults/application/other-clients.test.ts',
   'tests/integration/stores/mysql/failover.test.ts',
   'tests/integration/stores/postgres/failover.serial.test.ts',
   'tests/integration/stores/postgres/pglite.test.ts',
@@ -66,6 +68,8 @@ const nightly = [
 /** These files start first. If a long file started last, the run would wait for that file alone. */
 const longest = [
   'tests/integration/compatibility/rolling-update.test.ts',
+  'tests/integration/faults/application/other-clients.test.ts',
+  'tests/integration/faults/application/opened.test.ts',
   'tests/integration/cli/on-call.test.ts',
   'tests/integration/stores/shared/capacity.test.ts',
   'tests/integration/stores/shared/passwords.test.ts',

@@ -1,4 +1,4 @@
-/** The table of `application.test.ts`: every client. Each is imported only in the process that uses it. */
+/** The table of `cases.ts`: every client. Each is imported only in the process that uses it. */
 import type { LockStore } from 'dlock-js';
 import { EtcdStore } from 'dlock-js/etcd';
 import { MongoStore } from 'dlock-js/mongodb';
@@ -8,20 +8,19 @@ import { PostgresStore } from 'dlock-js/postgres';
 import { QuorumStore } from 'dlock-js/quorum';
 import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
-import { connected, type OpeningClient, clients as plain } from '../../support/clients.js';
-import type { stores } from '../../support/every-store.js';
+import { connected, type OpeningClient, clients as plain } from '../../../support/clients.js';
+import type { stores } from '../../../support/every-store.js';
 
 /** The store, and how the application ends its client. */
 type Opened = [store: LockStore, end: () => unknown];
 
 export interface Client {
   readonly server: Exclude<keyof typeof stores, 'file'>;
-  /** Whether it runs for each pull request. The others run at night. */
-  readonly isUsual?: boolean;
+  /** Which file tests it. Only `usual` runs for each pull request, and the others at night. */
+  readonly group: 'usual' | 'other' | 'opened';
   open(url: string): Promise<Opened>;
 }
 
-/** A test would notice a lock that only expires, or a timer that lasts for a ttl. */
 const options = { ttl: '10m', timeout: 2_000 } as const;
 const ignore = () => {};
 
@@ -42,11 +41,12 @@ async function opened(url: string): Promise<Opened> {
 }
 
 export const clients: Record<string, Client> = {
-  'node-redis 6': { server: 'redis', isUsual: true, open: over('node-redis 6') },
-  'node-redis 5': { server: 'redis', open: over('node-redis 5') },
-  'node-redis 4': { server: 'redis', open: over('node-redis 4') },
+  'node-redis 6': { server: 'redis', group: 'usual', open: over('node-redis 6') },
+  'node-redis 5': { server: 'redis', group: 'other', open: over('node-redis 5') },
+  'node-redis 4': { server: 'redis', group: 'other', open: over('node-redis 4') },
   'a node-redis pool': {
     server: 'redis',
+    group: 'other',
     async open(url) {
       const { createClientPool } = await import('redis');
       const pool = createClientPool({ url }).on('error', ignore);
@@ -54,22 +54,36 @@ export const clients: Record<string, Client> = {
       return [new RedisStore(pool, options), () => pool.destroy()];
     },
   },
-  'ioredis 6': { server: 'redis', open: over('ioredis 6') },
-  'ioredis 5': { server: 'redis', isUsual: true, open: over('ioredis 5') },
-  iovalkey: { server: 'redis', open: over('iovalkey') },
+  'ioredis 6': { server: 'redis', group: 'other', open: over('ioredis 6') },
+  'ioredis 5': { server: 'redis', group: 'usual', open: over('ioredis 5') },
+  iovalkey: { server: 'redis', group: 'other', open: over('iovalkey') },
   GLIDE: {
     server: 'redis',
+    group: 'other',
     async open(url) {
-      const { openGlide } = await import('../../support/glide.js');
+      const { openGlide } = await import('../../../support/glide.js');
       // After `close`, GLIDE keeps the process alive until its requests have timed out.
       const client = await openGlide(url, { requestTimeout: 5_000 });
       return [new GlideStore(client, options), () => client.close()];
     },
   },
-  'memcache-client': { server: 'memcache', open: over('memcache-client') },
-  pg: { server: 'postgres', isUsual: true, open: overPg },
-  'postgres.js': {
+  'memcache-client': { server: 'memcache', group: 'other', open: over('memcache-client') },
+  pg: { server: 'postgres', group: 'usual', open: overPg },
+  'postgres.js 3': {
     server: 'postgres',
+    group: 'other',
+    async open(url) {
+      const sql = (await import('postgres')).default(url, { fetch_types: false });
+      // After an outage, this version reconnects even after `end`, and so keeps a process alive without Dlock, too.
+      return [
+        new PostgresStore(sql, options),
+        () => sql.end({ timeout: 1 }).then(() => process.exit()),
+      ];
+    },
+  },
+  'postgres.js 4': {
+    server: 'postgres',
+    group: 'other',
     async open(url) {
       const { default: postgres } = await import('postgres4');
       const sql = postgres(url);
@@ -78,6 +92,7 @@ export const clients: Record<string, Client> = {
   },
   mysql2: {
     server: 'mysql',
+    group: 'other',
     async open(url) {
       const pool = (await import('mysql2/promise')).createPool(url);
       return [new MysqlStore(pool, options), () => pool.end()];
@@ -85,6 +100,7 @@ export const clients: Record<string, Client> = {
   },
   mariadb: {
     server: 'mysql',
+    group: 'other',
     async open(url) {
       const pool = (await import('mariadb')).createPool(url.replace('mysql:', 'mariadb:'));
       return [new MysqlStore(pool, options), () => pool.end()];
@@ -92,26 +108,32 @@ export const clients: Record<string, Client> = {
   },
   mongodb: {
     server: 'mongodb',
+    group: 'other',
     async open(url) {
       const { MongoClient } = await import('mongodb');
-      const client = await new MongoClient(url, { serverSelectionTimeoutMS: 5_000 }).connect();
+      // With the default limits, `close` waits a minute for a silent server.
+      const limits = { serverSelectionTimeoutMS: 5_000, connectTimeoutMS: 5_000 };
+      const client = await new MongoClient(url, limits).connect();
       return [new MongoStore(client.db().collection('locks'), options), () => client.close()];
     },
   },
   'the AWS SDK': {
     server: 'dynamodb',
+    group: 'other',
     async open(url) {
-      const { open } = await import('../../support/every-store.js');
+      const { open } = await import('../../../support/every-store.js');
       const store = await open(url, options);
       return [store, () => store[Symbol.asyncDispose]()];
     },
   },
   EtcdStore: {
     server: 'etcd',
+    group: 'other',
     open: async (url) => [new EtcdStore(url.replace('etcd:', 'http:'), options), ignore],
   },
   'a quorum': {
     server: 'quorum',
+    group: 'other',
     async open(urls) {
       const [first = '', second = '', third = ''] = urls.split(',');
       const members = await Promise.all([
@@ -129,6 +151,6 @@ export const clients: Record<string, Client> = {
   ...Object.fromEntries(
     (
       ['redis', 'memcache', 'postgres', 'mysql', 'mongodb', 'dynamodb', 'etcd', 'quorum'] as const
-    ).map((server) => [`openStore on ${server}`, { server, open: opened }]),
+    ).map((server) => [`openStore on ${server}`, { server, group: 'opened', open: opened }]),
   ),
 };

@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DlockError, locked, settled } from 'dlock-js';
-import { clients } from '../application-clients.js';
+import { clients } from './clients.js';
 
 export interface Report {
   readonly job: number;

@@ -1,0 +1,60 @@
+/** Starts `worker.ts` in a process of its own, and judges what it reports. */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { eventually } from '../../../../src/testing/fixture.js';
+import { forkWorker } from '../../../support/workers.js';
+import type { Report } from './worker.js';
+
+const jobs = 8;
+/** In milliseconds. It is far shorter than the ttl, so a lock or a timer that only expires fails the test. */
+const limit = 90_000;
+
+export class Application implements Disposable {
+  readonly #process;
+  /** The outcomes since the last call of `untilEachJobHas`. */
+  #reports: Report[] = [];
+  #stderr = '';
+  #held = 0;
+
+  constructor(client: string, url: string) {
+    const file = new URL('worker.ts', import.meta.url);
+    this.#process = forkWorker(file, [client, url, randomUUID(), `${jobs}`], {
+      execArgv: ['--no-warnings'],
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+    });
+    this.#process.stderr?.on('data', (text) => (this.#stderr += text));
+    this.#process.on('message', (report: Report) => {
+      this.#reports.push(report);
+      if (report.outcome === 'held') this.#held += 1;
+    });
+  }
+
+  async untilEachJobHas(outcome: Report['outcome'], times = 1): Promise<void> {
+    this.#reports = [];
+    const hasEnough = (_: unknown, job: number) =>
+      this.#reports.filter((each) => each.job === job && each.outcome === outcome).length >= times;
+    await eventually(
+      `each job has the outcome "${outcome}"`,
+      () => {
+        assert.ok(!this.#hasExited, `the process has crashed: ${this.#stderr}`);
+        return Array.from({ length: jobs }).every(hasEnough);
+      },
+      limit,
+    );
+  }
+
+  async shutDown(): Promise<void> {
+    this.#process.send('stop');
+    await eventually('the process exits', () => this.#hasExited, limit);
+    assert.equal(this.#process.exitCode, 0, this.#stderr);
+    assert.equal(this.#held, 0, 'calls that were told "held"');
+  }
+
+  get #hasExited(): boolean {
+    return (this.#process.exitCode ?? this.#process.signalCode) !== null;
+  }
+
+  [Symbol.dispose](): void {
+    this.#process.kill('SIGKILL');
+  }
+}
