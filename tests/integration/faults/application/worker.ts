@@ -9,7 +9,7 @@ import { clients } from './clients.js';
 
 export interface Report {
   readonly job: number;
-  readonly outcome: 'ran' | 'held' | 'failed';
+  readonly outcome: 'ran' | 'held' | 'overtaken' | 'failed';
 }
 
 const [client = '', url = '', id, jobs] = process.argv.slice(2);
@@ -17,11 +17,25 @@ const [store, end] = (await clients[client]?.open(url)) ?? process.exit(64);
 const shutdown = new AbortController();
 const { signal } = shutdown;
 
+/** The attempts that the client still has, and may send at any time. */
+const underWay = new Set<{ readonly name: string }>();
+const acquire = store.acquire.bind(store);
+store.acquire = (name, ...rest) => {
+  const attempt = { name };
+  underWay.add(attempt);
+  return acquire(name, ...rest).finally(() => underWay.delete(attempt));
+};
+
 async function run(job: number): Promise<Report['outcome']> {
-  const options = job % 2 === 0 ? { signal } : { signal, wait: 1_000, waitForStore: true };
+  const name = `${id} ${job}`;
+  const isTry = job % 2 === 0;
+  const options = isTry ? { signal } : { signal, wait: 3_000, waitForStore: true };
+  // An earlier attempt may take the lock just before this try, which docs/guarantees.md allows.
+  const mayBeOvertaken = isTry && [...underWay].some((attempt) => attempt.name === name);
   try {
-    const { ran } = await locked(store, `${id} ${job}`, () => delay(30 + 7 * job), options);
-    return ran ? 'ran' : 'held';
+    const { ran } = await locked(store, name, () => delay(30 + 7 * job), options);
+    if (ran) return 'ran';
+    return mayBeOvertaken ? 'overtaken' : 'held';
   } catch (error) {
     if (error instanceof DlockError || error === signal.reason) return 'failed';
     throw error;
