@@ -47,6 +47,7 @@ export function deleteUnreleased(request: Unreleased): void {
   if (requests?.delete(request) && requests.size === 0) byName?.delete(request.name);
 }
 
+/** Unlike `suspectsOf`, this also counts the requests that the store has refused after all. */
 export function hasUnreleased({ store, name }: Lock): boolean {
   return registries.some((registry) => registry.get(store)?.has(name));
 }

@@ -39,6 +39,7 @@ export function adjustBursts(store: LockStore, { since, options }: Waiter, sentA
   // The estimate rises slowly while bursts are small, since a failover may have moved the server farther away.
   const earlier = growths.get(store)?.roundTrip ?? took;
   const roundTrip = Math.min(took, bound === least ? earlier + 1 : earlier);
+  // Doubling a burst doubles its time in a full pool. The 20 ms allow for the noise of a near server.
   const isQuick = took < 1.5 * roundTrip + 20;
   const isBehind = sentAt - since > Math.min(options.wait / 8, options.timeout);
   const size =

@@ -38,7 +38,7 @@ export class FailedReleases {
     if (tokens.length > 0) this.#world.log('call after a failed release', call.process.name);
   }
 
-  /** The exceptions are those of docs/guarantees.md. */
+  /** Leaves out quorums, waits without `waitForStore` and late requests, for which docs/guarantees.md has exceptions. */
   reportedHeld(call: Call, name: string): void {
     const { process, queue, waitForStore, what } = call;
     const isPlainWait = (queue !== undefined || what === 'acquireAll') && !waitForStore;
@@ -58,7 +58,7 @@ export class FailedReleases {
       const isOurs = this.#tokens.handedOverAt(token) === undefined;
       must(
         !(isOurs && !cameLate && attempts.every(isKeptOut)),
-        'a failed request of its own process keeps no call out',
+        'a call is not refused because its own process failed to release',
         `${what} was refused only by ${label(token, process)}`,
       );
     }

@@ -33,7 +33,7 @@ export type Invariant =
   | 'every call settles'
   | 'an outage is never reported as "held"'
   | 'a try is refused only if the lock was held during the call'
-  | 'a failed request of its own process keeps no call out'
+  | 'a call is not refused because its own process failed to release'
   | 'an outage is never reported as a loss'
   // Leaks
   | 'no lock stays taken without a holder'

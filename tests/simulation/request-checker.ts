@@ -59,7 +59,7 @@ export class RequestChecker {
     if (operation !== 'acquire' || maxAttempts >= neverReached)
       this.#checkInFlight(process, request, maxAttempts);
     this.#checkLimit(process, request);
-    if (operation === 'acquire') this.#checkNeed(process, request);
+    if (operation === 'acquire') this.#checkNeed(process, request, maxAttempts);
     if (operation === 'acquire' && token !== 'done') this.#checkRoom(process, maxAttempts);
     if (operation === 'extend') this.#checkExtension(process, request);
     if (operation === 'release') this.#checkRelease(process, request);
@@ -162,7 +162,11 @@ export class RequestChecker {
       this.#report('only an exclusive lease is passed on within its process', name);
   }
 
-  #checkNeed(process: SimulatedProcess, { name, token, limit = 1 }: Request): void {
+  #checkNeed(
+    process: SimulatedProcess,
+    { name, token, limit = 1 }: Request,
+    maxAttempts: number,
+  ): void {
     if (this.#firstUse.has(token) || this.unqueued.has(process)) return;
     const limits = [...this.#leases]
       .filter(
@@ -170,7 +174,10 @@ export class RequestChecker {
           holder === process && status === 'open' && lease.name === name && lease.held,
       )
       // A lease can be adopted while the attempt is already waiting for admission.
-      .filter(({ lease }) => this.#tokens.handedOverAt(lease.token) === undefined)
+      .filter(
+        ({ lease }) =>
+          maxAttempts >= neverReached || this.#tokens.handedOverAt(lease.token) === undefined,
+      )
       .map(({ limit }) => limit);
     if (excludes(limits, limit))
       this.#report('a process does not ask for a lock that it keeps taken itself', name);

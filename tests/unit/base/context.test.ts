@@ -151,7 +151,7 @@ describe('the async context of a caller', () => {
   });
 });
 
-test("every async resource tells Jest's --detectOpenHandles that it keeps no process alive", async (t) => {
+test("the core's async resources tell Jest's --detectOpenHandles that they keep no process alive", async (t) => {
   const hasRef = new Map<string, unknown>();
   const init = (_id: number, type: string, _trigger: number, resource: object) => {
     const isOurs = resource instanceof AsyncResource && type.startsWith('dlock');

@@ -304,19 +304,19 @@ describe('a wait', () => {
   });
 });
 
-describe('background releases keep the process alive', () => {
+describe('background releases', () => {
   async function abandonLocks(release: Fate): Promise<void> {
     fates = { acquire: fail, release };
     await Promise.allSettled(tries(3));
     await clock.advance(1);
   }
 
-  test('while the first ones are in flight', async () => {
+  test('keep the process alive while the first ones are in flight', async () => {
     await abandonLocks(hang);
     assert.ok(clock.keepsProcessAlive);
   });
 
-  test('no longer once they have failed for a timeout', async () => {
+  test('stop keeping the process alive after failing for a timeout', async () => {
     await abandonLocks(hang);
     await clock.advance(5_100);
     for (let second = 0; second < 60; second++) {

@@ -19,10 +19,18 @@ beforeEach(() => {
 });
 
 /** Lets readers arrive at a steady rate, and asserts that all of them read. */
-async function read(count: number, perSecond: number, through: LockStore = store): Promise<void> {
+async function read(
+  count: number,
+  perSecond: number,
+  through: LockStore = store,
+  names = ['x'],
+): Promise<void> {
   const readers = Array.from({ length: count }, async (_, index) => {
     await pause((1_000 * index) / perSecond);
-    return locked(through, 'x', () => {}, { limit: Infinity, wait: 3_000 });
+    return locked(through, `${names[index % names.length]}`, () => {}, {
+      limit: Infinity,
+      wait: 3_000,
+    });
   });
   const outcomes = await clock.passing(Promise.all(readers));
   assert.ok(outcomes.every(({ ran }) => ran));
@@ -30,8 +38,14 @@ async function read(count: number, perSecond: number, through: LockStore = store
 
 const largestBurst = () => Math.max(...store.rounds.splice(0));
 
-test('readers keep up with 150 a second at 60 ms, where four in each round trip are 67', async () => {
+test('150 readers a second are all served at 60 ms, although bursts of four would serve only 67', async () => {
   await read(900, 150);
+});
+
+test('the readers of several locks all keep up', async () => {
+  const names = ['x', 'y', 'z'];
+  for (const name of names) store.fates[name] = answeredAfter(60);
+  await read(900, 150, store, names);
 });
 
 test('bursts stay at four while the readers keep up', async () => {

@@ -1,4 +1,4 @@
-/** The table of `cases.ts`: every client. Each is imported only in the process that uses it. */
+/** The table of `cases.ts`: each client library, and each store of `openStore`. Each is imported only in the process that uses it. */
 import type { LockStore } from 'dlock-js';
 import { EtcdStore } from 'dlock-js/etcd';
 import { MongoStore } from 'dlock-js/mongodb';
@@ -75,6 +75,7 @@ export const clients: Record<string, Client> = {
     async open(url) {
       const sql = (await import('postgres')).default(url, { fetch_types: false });
       // After an outage, this version reconnects even after `end`, and so keeps a process alive without Dlock, too.
+      // So only the row of version 4 checks that the process exits by itself.
       return [
         new PostgresStore(sql, options),
         () => sql.end({ timeout: 1 }).then(() => process.exit()),
