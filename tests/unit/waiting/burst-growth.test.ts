@@ -62,16 +62,21 @@ test('bursts double up to 40, and begin at four again after a quiet second', asy
   assert.equal(largestBurst(), 4);
 });
 
-test('bursts stay small if they wait for the connections of a small pool', async () => {
-  const freeAt = [0, 0];
-  store.fates.x = (send) => {
-    const start = Math.max(clock.monotonic(), Number(freeAt.shift()));
-    freeAt.push(start + 40);
-    return answeredAfter(start + 40 - clock.monotonic())(send);
-  };
-  await read(120, Infinity);
-  assert.equal(largestBurst(), 8);
-});
+for (const [pool, ahead, readers] of [
+  ['a small pool', 0, 120],
+  ["a small pool that is full of the application's commands", 200, 32],
+] as const) {
+  test(`bursts stay small in ${pool}`, async () => {
+    const freeAt = [0, 0];
+    store.fates.x = (send) => {
+      const start = Math.max(clock.monotonic() + ahead, Number(freeAt.shift()));
+      freeAt.push(start + 40);
+      return answeredAfter(start + 40 - clock.monotonic())(send);
+    };
+    await read(readers, Infinity);
+    assert.equal(largestBurst(), 8);
+  });
+}
 
 test('bursts still grow after a failover to a server that is farther away', async () => {
   store.fates.x = (send) => send();
