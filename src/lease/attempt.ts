@@ -16,7 +16,7 @@ export type Refusal = Extract<Attempt, { granted: false }> & {
   readonly place?: LockRequest;
 };
 
-/** Options of an attempt. All but `signal` are for a caller that waits, and so makes several attempts. */
+/** Options of an attempt. All but `signal` and `isTry` are for a caller that waits, and so makes several attempts. */
 export interface AttemptOptions {
   /** When the caller began to wait. */
   readonly wanted?: Moment;
@@ -27,6 +27,8 @@ export interface AttemptOptions {
   /** False once the caller has stopped waiting. An attempt that is not sent by then rejects with `withdrawn`. */
   readonly isWanted?: () => boolean;
   readonly signal?: AbortSignal | undefined;
+  /** Whether a refusal ends the call. It must then not come from a failed request of this process. */
+  readonly isTry?: boolean;
 }
 
 /**
@@ -64,11 +66,11 @@ export class LockAttempt {
 async function send(
   request: LockRequest,
   options: ResolvedOptions,
-  { wanted, place, patience, isWanted, signal }: AttemptOptions,
+  { wanted, place, patience, isWanted, signal, isTry }: AttemptOptions,
 ): Promise<HeldLease | Refusal> {
   const start = now();
   try {
-    const answer = await request.attempt(signal, isWanted);
+    const answer = await (isTry ? request.try(signal) : request.attempt(signal, isWanted));
     allowRetries(request.store);
     if (answer.granted) {
       request.fence = answer.fence;
@@ -83,7 +85,8 @@ async function send(
     if (!isAnswered || place) request.giveBack();
     return answer;
   } catch (error) {
-    if (request.isSent ? !request.isRefused : place && error !== withdrawn) request.giveBack();
+    if ((request.isSent && !request.isRefused) || (place && error !== withdrawn))
+      request.giveBack();
     if (signal?.aborted) publishAbandoned(request.name, options, start, 'abort');
     throw error;
   }

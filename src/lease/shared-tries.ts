@@ -32,7 +32,7 @@ interface WaitingTry extends Try {
  * For how many milliseconds callers wait for another caller's request before one of them sends its own. The connection
  * of that request may be dead, while other connections work.
  */
-const stallAfter = (timeout: number) => Math.min(250, timeout / 5);
+export const stallAfter = (timeout: number) => Math.min(250, timeout / 5);
 
 /** The tries of one store, by name and limit. An object, since a long-lived Map that changes with each try is slow. */
 type Locks = Record<string, Tries>;

@@ -14,7 +14,7 @@ interface Lock {
 /** A `LockRequest` that is being given back. */
 interface Unreleased extends Lock {
   readonly wasGranted: boolean;
-  readonly isRefused: boolean;
+  readonly isSuspect: boolean;
   releaseAbandoned(timer: TimerKind): Promise<boolean>;
 }
 
@@ -47,7 +47,7 @@ export function deleteUnreleased(request: Unreleased): void {
   if (requests?.delete(request) && requests.size === 0) byName?.delete(request.name);
 }
 
-/** Unlike `suspectsOf`, this also counts the requests that the store has refused after all. */
+/** Unlike `suspectsOf`, this also counts the requests that were just aborted, or that the store has refused after all. */
 export function hasUnreleased({ store, name }: Lock): boolean {
   return registries.some((registry) => registry.get(store)?.has(name));
 }
@@ -57,7 +57,7 @@ function suspectsOf({ store, name }: Lock): Unreleased[] {
   const suspects: Unreleased[] = [];
   for (const registry of registries) {
     for (const request of registry.get(store)?.get(name) ?? []) {
-      if (!request.isRefused && suspects.push(request) === mostSuspects) return suspects;
+      if (request.isSuspect && suspects.push(request) === mostSuspects) return suspects;
     }
   }
   return suspects;
@@ -69,7 +69,7 @@ function suspectsOf({ store, name }: Lock): Unreleased[] {
  */
 export function doubtFromNow(lock: Lock): () => boolean {
   const earlier = suspectsOf(lock);
-  return () => earlier.some(({ isRefused }) => !isRefused) || suspectsOf(lock).length > 0;
+  return () => earlier.some(({ isSuspect }) => isSuspect) || suspectsOf(lock).length > 0;
 }
 
 /** The releases that `releaseSuspects` has in flight on each store. The callers of a lock share them. */

@@ -137,8 +137,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a failed acquire is not released',
     file: 'lease/attempt.ts',
-    text: 'request.isSent ? !request.isRefused : place',
-    replacement: 'place',
+    text: '(request.isSent && !request.isRefused) || (place',
+    replacement: '(place',
   },
   {
     name: 'an unanswered release is not repeated',

@@ -6,7 +6,9 @@ import { pause } from '../../../src/base/clock.js';
 import {
   AcquireTimeoutError,
   acquire,
+  acquireAll,
   type LockStore,
+  locked,
   once,
   StoreError,
   settled,
@@ -192,6 +194,33 @@ describe('a try', () => {
     assert.deepEqual([await tryNow('x'), await tryNow('y')], [null, null]);
   });
 
+  test('sends one request beside an aborted try that has just been sent', async () => {
+    await holdElsewhere();
+    fates.acquire = arriveAfter(100);
+    const controller = new AbortController();
+    const aborted = tryAcquire(store, 'x', { signal: controller.signal });
+    controller.abort();
+    await assert.rejects(aborted, { name: 'AbortError' });
+    fates = { release: hang };
+    assert.equal(await tryNow(), null);
+    assert.equal(count('acquire'), 2);
+  });
+
+  test('gets the lock from an aborted try whose reply has stalled', async () => {
+    const releases = [hang];
+    fates = {
+      acquire: (send) => send().then(() => never),
+      release: (send) => (releases.shift() ?? pass)(send),
+    };
+    const controller = new AbortController();
+    const aborted = tryAcquire(store, 'x', { signal: controller.signal });
+    controller.abort();
+    await assert.rejects(aborted, { name: 'AbortError' });
+    await clock.advance(300);
+    fates.acquire = pass;
+    assert.ok(await tryNow());
+  });
+
   test("does not wait for another tenant's database", async () => {
     const tenant = new AsyncLocalStorage<string>();
     await holdElsewhere();
@@ -210,6 +239,33 @@ test('once runs a period whose lock a failed attempt has taken', async () => {
   );
   assert.deepEqual(await clock.passing(run()), { ran: true, value: 1 });
 });
+
+for (const [how, release] of Object.entries({ fails: fail, hangs: hang })) {
+  describe(`while the release of an earlier request ${how}`, () => {
+    beforeEach(() => Object.assign(store, { ttl: 30_000, maxAttemptsInFlight: 100 }));
+
+    test('acquireAll waits for a lock that it has tried together with others', async () => {
+      await duringOutage(() => tries(1, 'c'), loseReply);
+      fates.release = release;
+      assert.ok(await clock.passing(acquireAll(store, [...'abc'])));
+    });
+
+    test('once waits for the lock of its period', async () => {
+      const { acquire: send } = store;
+      const run = () => once(store, 'x', 'batch 7', () => 1);
+      store.acquire = (name, ...rest) =>
+        (name === 'x' ? pass : loseReply)(() => send(name, ...rest));
+      const [leftover, { release: sendRelease }] = [new Set<string>(), store];
+      store.release = (name, token) => {
+        if (name !== 'x' && leftover.size === 0) leftover.add(token);
+        return (leftover.has(token) ? release : pass)(() => sendRelease(name, token));
+      };
+      await assert.rejects(run(), StoreError);
+      store.acquire = send;
+      assert.deepEqual(await clock.passing(run()), { ran: true, value: 1 });
+    });
+  });
+}
 
 describe('the releases of refused tries', () => {
   /** Tries the locks together, and resolves to how many releases were in flight at most. */
@@ -287,6 +343,18 @@ describe('a wait', () => {
     );
     assert.equal(count('release'), 1);
   });
+
+  for (const waitForStore of [false, true]) {
+    test(`says "held" on an overloaded lock of a healthy store, with waitForStore: ${waitForStore}`, async () => {
+      fates = { acquire: arriveAfter(10), release: arriveAfter(10) };
+      const calls = Array.from({ length: 400 }, async (_, index) => {
+        await pause(5 * index);
+        return locked(store, 'x', () => pause(5), { wait: 500, waitForStore });
+      });
+      const outcomes = await clock.passing(Promise.all(calls));
+      assert.ok(outcomes.filter(({ ran }) => !ran).length > 200);
+    });
+  }
 
   for (const [how, release] of Object.entries({ fails: fail, hangs: hang })) {
     test(`goes on until the lock has expired if the release ${how}`, async () => {
