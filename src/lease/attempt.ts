@@ -27,7 +27,7 @@ export interface AttemptOptions {
   /** False once the caller has stopped waiting. An attempt that is not sent by then rejects with `withdrawn`. */
   readonly isWanted?: () => boolean;
   readonly signal?: AbortSignal | undefined;
-  /** Whether a refusal ends the call. It must then not come from a failed request of this process. */
+  /** Whether a refusal ends the call. The refusal must then not be caused by a failed request of this process. */
   readonly isTry?: boolean;
 }
 

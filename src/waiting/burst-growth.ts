@@ -14,7 +14,7 @@ const longestDelay = 40;
 interface Growth {
   readonly bound: number;
   readonly until: Moment;
-  /** How many milliseconds a burst takes if it does not wait for its own attempts. */
+  /** The shortest time that a recent burst has taken, in milliseconds. */
   readonly roundTrip: number;
 }
 
@@ -29,14 +29,17 @@ export function burstBound(store: LockStore): number {
   return store.dlockMostTogether?.oneLock ?? Infinity;
 }
 
+export type OnBurstEnd = (inFlight: number) => void;
+
 /**
  * Call it before each burst, even if the bursts of other locks leave no room for it.
  *
- * @returns the function to call when the burst has ended. It doubles the bound if callers were behind and the burst was
- * quick. Otherwise it halves the bound: a slow burst has waited in a full pool, ahead of renewals and of the
- * application's commands. Undefined if the bursts of this store do not grow.
+ * @returns the function to call when the burst has ended, with the number of attempts that all bursts had in flight. If
+ * callers were behind and the burst was quick, the bound becomes twice that number. Otherwise it is halved: a slow burst
+ * has waited in a full pool, ahead of renewals and of the application's commands. Undefined if the bursts of this store
+ * do not grow.
  */
-export function measureBurst(store: LockStore, first: Waiter): (() => void) | undefined {
+export function measureBurst(store: LockStore, first: Waiter): OnBurstEnd | undefined {
   const { oneLock: least = Infinity, oneBusyLock: most = least } = store.dlockMostTogether ?? {};
   if (most <= least) return undefined;
   const { since, options, next } = first;
@@ -44,13 +47,16 @@ export function measureBurst(store: LockStore, first: Waiter): (() => void) | un
   if (next && start - since > Math.min(options.wait / 8, options.timeout))
     behindAt.set(store, start);
   const before = burstBound(store);
-  return () => {
+  return (inFlight) => {
     const took = now() - start;
     // The estimate rises slowly while bursts are small, since a failover may have moved the server farther away.
     const earlier = growths.get(store)?.roundTrip ?? took;
     const roundTrip = Math.min(took, before === least ? earlier + 1 : earlier);
     const mayGrow = took < roundTrip + longestDelay && (behindAt.get(store) ?? -Infinity) >= start;
-    const bound = mayGrow ? Math.min(2 * before, most) : Math.max(Math.floor(before / 2), least);
+    const bound = Math.min(
+      Math.max(mayGrow ? 2 * inFlight : 0, Math.floor(before / 2), least),
+      most,
+    );
     growths.set(store, { bound, until: now() + growthLife, roundTrip });
   };
 }

@@ -230,14 +230,14 @@ describe('a try', () => {
   });
 });
 
-test('once runs a period whose lock a failed attempt has taken', async () => {
-  const run = () => once(store, 'x', 'batch 7', () => 1);
+test('once runs a period whose lock a failed attempt has taken, even with a longer ttl', async () => {
+  const run = (ttl?: number) => once(store, 'x', 'batch 7', () => 1, { ttl });
   let attempts = 0;
   await duringOutage(
     () => [run()],
     (send) => (++attempts === 1 ? send() : loseReply(send)),
   );
-  assert.deepEqual(await clock.passing(run()), { ran: true, value: 1 });
+  assert.deepEqual(await clock.passing(run(10_000)), { ran: true, value: 1 });
 });
 
 for (const [how, release] of Object.entries({ fails: fail, hangs: hang })) {
@@ -328,9 +328,9 @@ describe('a wait', () => {
     });
 
     test('if the store has granted the lock to an earlier wait that had failed', async () => {
-      fates = { acquire: answerAfter(100), release: arriveAfter(10) };
-      await assert.rejects(waitFor(50), StoreError);
-      await assert.rejects(waitFor(200), inDoubt);
+      fates = { acquire: answerAfter(2_000), release: arriveAfter(10) };
+      await assert.rejects(waitFor(1_000), StoreError);
+      await assert.rejects(waitFor(4_000), inDoubt);
     });
   });
 

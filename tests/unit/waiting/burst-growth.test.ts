@@ -78,6 +78,19 @@ for (const [pool, ahead, readers] of [
   });
 }
 
+test('small bursts do not raise the bound, however long their callers have waited', async () => {
+  store.fates.semaphore = answeredAfter(60);
+  const work = () => locked(store, 'semaphore', () => pause(100), { limit: 3, wait: 30_000 });
+  const backlog = Array.from({ length: 300 }, work);
+  await clock.advance(6_000);
+  for (let round = 0; round < 8; round++) await read(3, Infinity);
+  const first = store.rounds.length;
+  await read(100, Infinity);
+  const [burst = 0] = store.rounds.slice(first).filter((size) => size > 4);
+  assert.ok(burst > 4 && burst <= 10, `the first large burst has ${burst} attempts`);
+  await clock.passing(Promise.all(backlog));
+});
+
 test('bursts still grow after a failover to a server that is farther away', async () => {
   store.fates.x = (send) => send();
   await read(20, Infinity);
