@@ -14,7 +14,7 @@ const longestDelay = 40;
 interface Growth {
   readonly bound: number;
   readonly until: Moment;
-  /** The shortest time that a recent burst has taken, in milliseconds. */
+  /** An estimate in milliseconds, from the time of the quickest burst. */
   readonly roundTrip: number;
 }
 
@@ -34,10 +34,10 @@ export type OnBurstEnd = (inFlight: number) => void;
 /**
  * Call it before each burst, even if the bursts of other locks leave no room for it.
  *
- * @returns the function to call when the burst has ended, with the number of attempts that all bursts had in flight. If
- * callers were behind and the burst was quick, the bound becomes twice that number. Otherwise it is halved: a slow burst
- * has waited in a full pool, ahead of renewals and of the application's commands. Undefined if the bursts of this store
- * do not grow.
+ * @returns the function to call when the burst has ended, with the number of attempts that all bursts had in flight when
+ * it began. It halves the bound, since a slow burst has waited in a full pool, ahead of renewals and of the application's
+ * commands. But if callers were behind and the burst was quick, it allows at least twice that number. Undefined if the
+ * bursts of this store do not grow.
  */
 export function measureBurst(store: LockStore, first: Waiter): OnBurstEnd | undefined {
   const { oneLock: least = Infinity, oneBusyLock: most = least } = store.dlockMostTogether ?? {};

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { beforeEach, describe, test } from 'node:test';
 import { pause } from '../../../src/base/clock.js';
+import { periodLock } from '../../../src/base/names.js';
 import {
   AcquireTimeoutError,
   acquire,
@@ -240,6 +241,19 @@ test('once runs a period whose lock a failed attempt has taken, even with a long
   assert.deepEqual(await clock.passing(run(10_000)), { ran: true, value: 1 });
 });
 
+test("once does not wait for another process's long run because of its own failed attempt", async () => {
+  const run = () => once(store, 'x', 'batch 7', () => 1, { ttl: 30_000 });
+  await holdElsewhere(periodLock('x', 'batch 7'));
+  let attempts = 0;
+  await duringOutage(
+    () => [run()],
+    (send) => (++attempts === 1 ? send() : fail(send)),
+  );
+  const start = clock.monotonic();
+  assert.deepEqual(await clock.passing(run()), { ran: false, reason: 'held' });
+  assert.equal(clock.monotonic(), start);
+});
+
 for (const [how, release] of Object.entries({ fails: fail, hangs: hang })) {
   describe(`while the release of an earlier request ${how}`, () => {
     beforeEach(() => Object.assign(store, { ttl: 30_000, maxAttemptsInFlight: 100 }));
@@ -342,6 +356,16 @@ describe('a wait', () => {
       Promise.all(waits.map((each) => assert.rejects(each, AcquireTimeoutError))),
     );
     assert.equal(count('release'), 1);
+  });
+
+  test('says "held" on an overloaded lock if a busy pool delays each request by over a second', async () => {
+    fates = { acquire: arriveAfter(1_200), release: arriveAfter(1_200) };
+    const calls = Array.from({ length: 80 }, async (_, index) => {
+      await pause(200 * index);
+      return locked(store, 'x', () => pause(5), { wait: 3_000 });
+    });
+    const outcomes = await clock.passing(Promise.all(calls));
+    assert.ok(outcomes.filter(({ ran }) => !ran).length > 60);
   });
 
   for (const waitForStore of [false, true]) {
