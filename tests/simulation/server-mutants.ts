@@ -11,8 +11,8 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: 'a record of a finished period with little time left is taken for a running body',
     file: 'api/once.ts',
-    text: 'if (await isDone)',
-    replacement: 'if (isCertain && (await isDone))',
+    text: 'isRecordedFor(life, done, lease);',
+    replacement: 'isRecordedFor(life, done, lease).then(() => false);',
   },
   {
     name: 'a record of a finished period expires with the lease of its body',
