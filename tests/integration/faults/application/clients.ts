@@ -21,7 +21,7 @@ export interface Client {
   open(url: string): Promise<Opened>;
 }
 
-const options = { ttl: '10m', timeout: 2_000 } as const;
+const options = { ttl: 600_000, timeout: 2_000 };
 const ignore = () => {};
 
 const over = (name: keyof typeof plain) => async (url: string) => {
