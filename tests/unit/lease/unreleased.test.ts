@@ -113,6 +113,21 @@ describe('a try', () => {
     assert.ok(await tryNow());
   });
 
+  for (const [when, replyTime] of [
+    ['before', 0],
+    ['after', 300],
+  ] as const) {
+    test(`gets the lock from an attempt that was overtaken by a release, which is answered ${when} that grant`, async () => {
+      const releases: Fate[] = [(send) => send().finally(() => pause(replyTime)), hang];
+      // The try fails after 5 seconds, and its first release is sent then.
+      fates = { acquire: arriveAfter(5_020), release: (send) => (releases.shift() ?? pass)(send) };
+      await assert.rejects(tryNow(), StoreError);
+      fates.acquire = pass;
+      await clock.eventually('the second release hangs', () => releases.length === 0);
+      assert.ok(await tryNow());
+    });
+  }
+
   test('gets the lock if a background release frees it while the refusal is on its way', async () => {
     Object.assign(store, { timeout: 20_000 });
     await duringOutage(() => tries(1), loseReply);
