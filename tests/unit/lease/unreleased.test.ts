@@ -222,6 +222,29 @@ describe('a try', () => {
     assert.equal(count('acquire'), 2);
   });
 
+  test('gives null again soon after an outage, although its timeout allows only two round trips', async () => {
+    await holdElsewhere();
+    await duringOutage(() => tries(1));
+    fates = { acquire: arriveAfter(1_800), release: arriveAfter(1_800) };
+    const calls = Array.from({ length: 150 }, (_, index) =>
+      pause(200 * index).then(() => tryAcquire(store, 'x')),
+    );
+    const outcomes = await clock.passing(Promise.allSettled(calls));
+    assert.deepEqual(outcomes.slice(-50), Array(50).fill({ status: 'fulfilled', value: null }));
+  });
+
+  test('gets the lock from an earlier try whose second request has stalled', async () => {
+    await duringOutage(() => tries(1), loseReply);
+    const acquires: Fate[] = [pass, (send) => send().then(() => never)];
+    fates.acquire = (send) => (acquires.shift() ?? pass)(send);
+    const stalled = assert.rejects(tryAcquire(store, 'x'), StoreError);
+    await clock.eventually('the try asks again', () => acquires.length === 0);
+    fates.release = fail;
+    await clock.passing(stalled);
+    await duringOutage(() => []);
+    assert.ok(await tryNow());
+  });
+
   test('gets the lock from an aborted try whose reply has stalled', async () => {
     const releases = [hang];
     fates = {
