@@ -233,16 +233,36 @@ describe('a try', () => {
     assert.deepEqual(outcomes.slice(-50), Array(50).fill({ status: 'fulfilled', value: null }));
   });
 
-  test('gets the lock from an earlier try whose second request has stalled', async () => {
-    await duringOutage(() => tries(1), loseReply);
-    const acquires: Fate[] = [pass, (send) => send().then(() => never)];
-    fates.acquire = (send) => (acquires.shift() ?? pass)(send);
-    const stalled = assert.rejects(tryAcquire(store, 'x'), StoreError);
-    await clock.eventually('the try asks again', () => acquires.length === 0);
-    fates.release = fail;
-    await clock.passing(stalled);
-    await duringOutage(() => []);
-    assert.ok(await tryNow());
+  for (const [how, release, after] of [
+    ['fails', fail, 500],
+    ['hangs', hang, 5_010],
+  ] as const) {
+    test(`gets the lock from a try that was aborted during its second request, if its release ${how}`, async () => {
+      await duringOutage(() => tries(1), loseReply);
+      const acquires: Fate[] = [pass, (send) => send().then(() => never)];
+      fates.acquire = (send) => (acquires.shift() ?? pass)(send);
+      const controller = new AbortController();
+      const aborted = tryAcquire(store, 'x', { signal: controller.signal });
+      await clock.eventually('the try asks again', () => acquires.length === 0);
+      fates.release = release;
+      controller.abort();
+      await assert.rejects(aborted, { name: 'AbortError' });
+      await clock.advance(after);
+      fates = {};
+      assert.ok(await tryNow());
+    });
+  }
+
+  test('sends one request beside an aborted try whose prompt grant has come after its release', async () => {
+    const releases = [pass];
+    fates = { acquire: arriveAfter(20), release: (send) => (releases.shift() ?? hang)(send) };
+    const controller = new AbortController();
+    const aborted = tryAcquire(store, 'x', { signal: controller.signal });
+    controller.abort();
+    await assert.rejects(aborted, { name: 'AbortError' });
+    await clock.advance(30);
+    assert.equal(await tryNow(), null);
+    assert.equal(count('acquire'), 2);
   });
 
   test('gets the lock from an aborted try whose reply has stalled', async () => {
