@@ -222,6 +222,20 @@ describe('a try', () => {
     assert.equal(count('acquire'), 2);
   });
 
+  test("sends one request beside an aborted try while another lock's failure pauses the releases", async () => {
+    await holdElsewhere();
+    await duringOutage(() => tries(1, 'y'));
+    fates.acquire = arriveAfter(100);
+    const controller = new AbortController();
+    const aborted = tryAcquire(store, 'x', { signal: controller.signal });
+    controller.abort();
+    await assert.rejects(aborted, { name: 'AbortError' });
+    await clock.advance(1);
+    fates = {};
+    assert.equal(await tryNow(), null);
+    assert.deepEqual(sent, ['acquire', 'acquire']);
+  });
+
   test('gives null again soon after an outage, although its timeout allows only two round trips', async () => {
     await holdElsewhere();
     await duringOutage(() => tries(1));
