@@ -1,0 +1,113 @@
+/** Sends statements through the application's pool of mysql2 or mariadb, and replaces connections that fail. */
+import { clock } from '../../base/clock.js';
+import { within } from '../../base/time-limit.js';
+import type { Query } from '../../store.js';
+import { deadAfter } from '../shared/pool/connection.js';
+import type { Access } from '../shared/sql/connections.js';
+import { Stalls } from '../shared/sql/stalls.js';
+import { isAboutTable, isAnswer, isReadOnly } from './errors.js';
+
+type Send<Client> = (connection: Client, sql: string, values: unknown[]) => Promise<unknown>;
+
+interface PooledConnection {
+  release(): unknown;
+  destroy(): void;
+  /** Undocumented, and only in mysql2. */
+  readonly connection?: { readonly stream?: { destroy(): unknown } };
+  /** Undocumented, and only in mariadb. */
+  readonly __tests?: { getSocket(): { emit(event: 'error', error: Error): unknown } | undefined };
+}
+
+interface Pool<Client> {
+  getConnection(): Promise<Client & PooledConnection>;
+  /** Only in mariadb: how many requests wait for a connection. */
+  taskQueueSize?(): number;
+  /** Only in mariadb: how many connections are in use. */
+  activeConnections?(): number;
+  /** Only in mariadb, which does not tell its limit, but by default opens that many connections at once. */
+  totalConnections?(): number;
+  /** Only in mariadb. */
+  idleConnections?(): number;
+  /** Only in mysql2: the pool with callbacks. */
+  readonly pool?: {
+    /** 0 means no limit. */
+    readonly config?: { readonly connectionLimit?: number };
+    /** Undocumented: the requests that wait for a connection. */
+    readonly _connectionQueue?: { readonly length: number };
+    /** Undocumented: the idle connections. */
+    readonly _freeConnections?: { readonly length: number };
+    /** Undocumented: includes the connections that are still logging in. */
+    readonly _allConnections?: { toArray?(): { readonly authorized?: boolean }[] };
+  };
+}
+
+/**
+ * How many milliseconds pass, at least, before another connection is destroyed because of an error that the server has
+ * answered. Such an error usually has nothing to do with the connection: the disk is full, or a privilege is missing.
+ */
+const replacementPause = 200;
+
+/**
+ * Destroys connections on which a statement fails or gets no answer. The pools do not do that: they wait for a
+ * connection whose server has vanished, and mariadb's pool keeps connections to a server that has become read-only.
+ */
+export function accessToPool<Client>(
+  pool: Pool<Client>,
+  timeout: number,
+  send: Send<Client>,
+): Access<Query> {
+  const stalls = new Stalls(timeout / 2);
+  let replaceAt = -Infinity;
+  /**
+   * Whether to destroy a connection after this error. If every statement fails, replacing each connection would keep
+   * the server and the pool busy.
+   */
+  const shouldReplace = (error: unknown) => {
+    if (isReadOnly(error) || !isAnswer(error)) return true;
+    if (isAboutTable(error) || clock.monotonic() < replaceAt) return false;
+    replaceAt = clock.monotonic() + replacementPause;
+    return true;
+  };
+  return {
+    async query(sql, values) {
+      const connection = await pool.getConnection();
+      let isInFlight = true;
+      try {
+        const sent = send(connection, sql, values).finally(() => {
+          isInFlight = false;
+        });
+        const answer = await stalls.watch(within(deadAfter(timeout), 'no answer', sent, 'idle'));
+        connection.release();
+        return answer;
+      } catch (error) {
+        if (isInFlight) disconnect(connection);
+        if (shouldReplace(error)) connection.destroy();
+        else connection.release();
+        throw error;
+      }
+    },
+    get connections() {
+      return pool.totalConnections?.() ?? (pool.pool?.config?.connectionLimit || undefined);
+    },
+    idleConnections: () => pool.idleConnections?.() ?? pool.pool?._freeConnections?.length,
+    obstacle() {
+      const all = pool.pool?._allConnections?.toArray?.() ?? [];
+      if (stalls.isStalled || all.some(({ authorized }) => authorized === false)) return undefined;
+      // While no connection is in use, requests of mariadb wait because the pool cannot connect.
+      const waiting = pool.activeConnections?.() === 0 ? 0 : pool.taskQueueSize?.();
+      const isBusy = (waiting ?? pool.pool?._connectionQueue?.length ?? 0) > 0;
+      return isBusy ? 'all connections of the pool are busy' : undefined;
+    },
+  };
+}
+
+/**
+ * Closes the socket of a connection that does not answer, before `destroy` is called:
+ * - In mysql2, `destroy` waits for the server to close its side, too, which keeps the process alive.
+ * - In mariadb, `destroy` opens another connection, to kill the statement in flight. After a failover, this might end a
+ *   connection of somebody else, or fail with an unhandled rejection.
+ */
+function disconnect(connection: PooledConnection): void {
+  connection.connection?.stream?.destroy();
+  connection.__tests?.getSocket()?.emit('error', new Error('no answer'));
+}
