@@ -13,7 +13,13 @@ interface PooledConnection {
   release(): unknown;
   destroy(): void;
   /** Undocumented, and only in mysql2. */
-  readonly connection?: { readonly stream?: { destroy(): unknown } };
+  readonly connection?: {
+    readonly stream?: { destroy(): unknown };
+    /** `_closed` is true once the application has called `pool.end()`. */
+    readonly _pool?: { readonly _closed?: boolean } | null;
+    /** The commands that wait behind the one in flight. */
+    readonly _commands?: { toArray?(): { onResult?(): void }[] };
+  };
   /** Undocumented, and only in mariadb. */
   readonly __tests?: { getSocket(): { emit(event: 'error', error: Error): unknown } | undefined };
 }
@@ -47,6 +53,9 @@ interface Pool<Client> {
  */
 const replacementPause = 200;
 
+/** The shortest time between two searches for a connection that accepts writes, in milliseconds. */
+const searchPause = 1_000;
+
 /**
  * Destroys connections on which a statement fails or gets no answer. The pools do not do that: they wait for a
  * connection whose server has vanished, and mariadb's pool keeps connections to a server that has become read-only.
@@ -68,28 +77,30 @@ export function accessToPool<Client>(
     replaceAt = clock.monotonic() + replacementPause;
     return true;
   };
+  const idleConnections = () => pool.idleConnections?.() ?? pool.pool?._freeConnections?.length;
+  const sendOnce: Query = async (sql, values) => {
+    const connection = await pool.getConnection();
+    let isInFlight = true;
+    try {
+      const sent = send(connection, sql, values).finally(() => {
+        isInFlight = false;
+      });
+      const answer = await stalls.watch(within(deadAfter(timeout), 'no answer', sent, 'idle'));
+      connection.release();
+      return answer;
+    } catch (error) {
+      if (isInFlight) disconnect(connection);
+      if (shouldReplace(error)) connection.destroy();
+      else connection.release();
+      throw error;
+    }
+  };
   return {
-    async query(sql, values) {
-      const connection = await pool.getConnection();
-      let isInFlight = true;
-      try {
-        const sent = send(connection, sql, values).finally(() => {
-          isInFlight = false;
-        });
-        const answer = await stalls.watch(within(deadAfter(timeout), 'no answer', sent, 'idle'));
-        connection.release();
-        return answer;
-      } catch (error) {
-        if (isInFlight) disconnect(connection);
-        if (shouldReplace(error)) connection.destroy();
-        else connection.release();
-        throw error;
-      }
-    },
+    query: searchingForPrimary(sendOnce, idleConnections),
     get connections() {
       return pool.totalConnections?.() ?? (pool.pool?.config?.connectionLimit || undefined);
     },
-    idleConnections: () => pool.idleConnections?.() ?? pool.pool?._freeConnections?.length,
+    idleConnections,
     obstacle() {
       const all = pool.pool?._allConnections?.toArray?.() ?? [];
       if (stalls.isStalled || all.some(({ authorized }) => authorized === false)) return undefined;
@@ -102,12 +113,42 @@ export function accessToPool<Client>(
 }
 
 /**
+ * Repeats a statement that the server has refused as read-only, once for each idle connection. After a failover, all of
+ * them may lead to the old primary, and a lease has too few renewals to replace them one by one.
+ *
+ * @param sendOnce destroys the connection on which a statement is refused.
+ */
+function searchingForPrimary(sendOnce: Query, idleConnections: () => number | undefined): Query {
+  let searchAt = -Infinity;
+  const beginSearch = () => {
+    if (clock.monotonic() < searchAt) return 0;
+    searchAt = clock.monotonic() + searchPause;
+    return idleConnections() ?? 0;
+  };
+  return async (sql, values) => {
+    let triesLeft: number | undefined;
+    for (;;) {
+      try {
+        return await sendOnce(sql, values);
+      } catch (error) {
+        if (!isReadOnly(error)) throw error;
+        triesLeft ??= beginSearch();
+        if (triesLeft-- === 0) throw error;
+      }
+    }
+  };
+}
+
+/**
  * Closes the socket of a connection that does not answer, before `destroy` is called:
  * - In mysql2, `destroy` waits for the server to close its side, too, which keeps the process alive.
  * - In mariadb, `destroy` opens another connection, to kill the statement in flight. After a failover, this might end a
  *   connection of somebody else, or fail with an unhandled rejection.
  */
 function disconnect(connection: PooledConnection): void {
-  connection.connection?.stream?.destroy();
+  const { stream, _pool, _commands } = connection.connection ?? {};
+  stream?.destroy();
+  // `pool.end()` of mysql2 queues a last command, COM_QUIT, and waits for its callback. `destroy` never calls that.
+  if (_pool?._closed) _commands?.toArray?.().at(-1)?.onResult?.();
   connection.__tests?.getSocket()?.emit('error', new Error('no answer'));
 }

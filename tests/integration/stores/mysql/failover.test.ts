@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import { after, before, describe, test } from 'node:test';
-import { StoreError, tryAcquire } from 'dlock-js';
+import { acquire, StoreError, settled, tryAcquire } from 'dlock-js';
 import { MysqlStore, schema } from 'dlock-js/mysql';
 import knex from 'knex';
 import * as mariadb from 'mariadb';
@@ -108,7 +108,73 @@ describe('mysql: a failover', { concurrency: true }, () => {
     }
   });
 
+  for (const [name, create] of Object.entries({
+    mysql2: (options: object) => mysql2.createPool(options),
+    mariadb: mariadb.createPool,
+  })) {
+    /** A pool of the default size, whose ten connections are open and idle. */
+    const openFull = async (port: number) => {
+      const pool = create({ ...address(port), connectionLimit: 10 }) as mysql2.Pool;
+      const taken = await Promise.all(Array.from({ length: 10 }, () => pool.getConnection()));
+      for (const connection of taken) await connection.release();
+      return { pool, [Symbol.asyncDispose]: () => pool.end() };
+    };
+    /** Makes only the open connections read-only, as if they led to the old primary. */
+    const demote = async (pool: mysql2.Pool) => {
+      const taken = await Promise.all(Array.from({ length: 10 }, () => pool.getConnection()));
+      for (const connection of taken) {
+        await connection.query('SET SESSION TRANSACTION READ ONLY');
+        await connection.release();
+      }
+    };
+
+    test(`${name}: one renewal replaces all idle connections that are read-only`, async () => {
+      await using full = await openFull(ports()[1]);
+      const store = new MysqlStore(full.pool, { ttl: '10m', timeout: '1m' });
+      await using lease = await acquire(store, `renewed by ${name}`);
+      await settled(store);
+      await demote(full.pool);
+      await assert.rejects(lease.extend(), {
+        causeCode: 'ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION',
+      });
+      await lease.extend();
+    });
+
+    test(`${name}: if all connections stay read-only, a request tries no more than the idle ones`, async () => {
+      await using full = await openFull(ports()[1]);
+      let sent = 0;
+      const getConnection = async () => {
+        sent++;
+        const connection = await full.pool.getConnection();
+        await connection.query('SET SESSION TRANSACTION READ ONLY');
+        return connection;
+      };
+      const client = new Proxy(full.pool, {
+        get(pool, key) {
+          const member = key === 'getConnection' ? getConnection : Reflect.get(pool, key);
+          return typeof member === 'function' ? member.bind(pool) : member;
+        },
+      });
+      const store = new MysqlStore(client, { timeout: '1m' });
+      const requests = [1, 2, 3].map(() => store.extend(name, 'ours', 1_000));
+      await Promise.all(requests.map((request) => assert.rejects(request, { errno: 1792 })));
+      assert.ok(sent > 3 && sent <= 3 + 10, `${sent} statements were sent`);
+    });
+  }
+
   for (const [name, open] of Object.entries(pools)) {
+    test(`${name}: the pool can be ended while a statement of the store hangs`, {
+      timeout: 60_000,
+    }, async () => {
+      await using proxy = await startProxy(ports()[1]);
+      const { client } = open(proxy.port);
+      await (client as mysql2.Pool).query('DO 0');
+      proxy.silence();
+      const store = new MysqlStore(client, { timeout: 500 });
+      await assert.rejects(tryAcquire(store, 'ended'), StoreError);
+      await client.end();
+    });
+
     test(`${name}: after the server has vanished, the pool replaces its dead connections`, async () => {
       await using proxy = await startProxy(ports()[1]);
       await using pool = open(proxy.port);
