@@ -11,6 +11,9 @@ export const isRowLocked = (error: unknown) => sqlStateOf(error) === '55P03';
 /** The server is a standby, or the transaction is read-only. */
 export const isReadOnly = (error: unknown) => sqlStateOf(error) === '25006';
 
+/** The application has called `end()` on its client of postgres.js. */
+export const isClientEnded = (error: unknown) => Object(error).code === 'CONNECTION_ENDED';
+
 /** Whether the error is about a row or the table, so that a new connection would not help. */
 export function isAboutTable(error: unknown): boolean {
   const state = sqlStateOf(error) ?? '';

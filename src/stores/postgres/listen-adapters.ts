@@ -1,5 +1,6 @@
 /** Receives notifications through each supported client. */
 import type { PGliteClient, PgListener, PostgresJsClient, PostgresJsListening } from './clients.js';
+import { isClientEnded } from './errors.js';
 import type { ListenerConnection, ListenerEvents, OpenListener } from './session.js';
 
 type Listen = NonNullable<PostgresJsClient['listen']>;
@@ -120,10 +121,7 @@ function listenAgain(listen: Listen, channels: Channels): void {
 
 /** Whether the application has ended the client, and with it this connection. Must be called before `closeForGood`. */
 function isEnded(connection: ListeningConnection): PromiseLike<boolean> {
-  return connection.unsafe('SELECT 1').then(
-    () => false,
-    (error) => error.code === 'CONNECTION_ENDED',
-  );
+  return connection.unsafe('SELECT 1').then(() => false, isClientEnded);
 }
 
 /**

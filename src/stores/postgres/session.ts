@@ -1,6 +1,7 @@
 /** One connection for notifications, from opening to closing. */
 import { Alarm } from '../../base/alarm.js';
 import { within } from '../../base/time-limit.js';
+import { isClientEnded } from './errors.js';
 
 /** A connection that is only used for notifications. */
 export interface ListenerConnection {
@@ -98,9 +99,16 @@ export class Session {
       this.#probed = resolve;
     });
     this.#mayBeBroken = false;
-    const sent = notify(channels[0], probe).then(() => {
-      this.#mayBeBroken = true;
-    });
+    const sent = notify(channels[0], probe).then(
+      () => {
+        this.#mayBeBroken = true;
+      },
+      (error) => {
+        // postgres.js 3 still opens a connection for LISTEN after `sql.end()`, and keeps it unless it is broken.
+        this.#mayBeBroken = isClientEnded(error);
+        throw error;
+      },
+    );
     await within(timeout, 'no notification arrives', Promise.all([sent, heard]), 'idle');
     if (this.#state === 'ended') throw new Error('closed meanwhile');
     this.#state = 'verified';

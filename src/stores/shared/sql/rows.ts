@@ -13,6 +13,9 @@ export function rowsOf(answer: unknown): readonly unknown[] {
     const must = 'it must resolve to the rows, or to an object with `rows`';
     throw new TypeError(`the query returned no rows but ${shown(answer)}: ${must}`);
   }
+  // If a query fails after its first rows, postgres.js 3 begins the connection's next result with as many empty slots.
+  const start = rows.findIndex((row) => row !== undefined);
+  if (start > 0) return rows.slice(start);
   const [first] = rows;
   if (rows.length !== 2 || !Array.isArray(first)) return rows;
   // Two rows as arrays look like the rows and the fields, but their columns are texts and numbers.

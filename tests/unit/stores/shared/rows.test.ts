@@ -21,3 +21,10 @@ for (const [client, resultOf] of [
 test('a result without rows is an error', () => {
   assert.throws(() => rowsOf({ affectedRows: 1 }), { name: 'TypeError', message: /no rows/ });
 });
+
+test('empty slots before the rows are skipped, also if a query builder has filled them', () => {
+  const rows = Object.assign([], { 2: { id: 'A1' }, 3: { id: 'B2' } });
+  for (const result of [rows, { rows: Array.from(rows) }]) {
+    assert.deepEqual(columnOf(result), ['A1', 'B2']);
+  }
+});
