@@ -11,7 +11,7 @@ import { UsageError } from '../open/errors.js';
 import { loadStore, prefixOf } from '../open/load.js';
 import type { ManagedStore } from '../open/managed-store.js';
 import type { OpenStoreOptions } from '../open/options.js';
-import { targetsOf } from '../open/store-url.js';
+import { ambiguitiesOf, targetsOf } from '../open/store-url.js';
 import type { StoreSettings } from './flags.js';
 import { userDirectory } from './home.js';
 
@@ -24,6 +24,8 @@ export interface NamedStore {
   readonly prefix: string | undefined;
   /** The passwords, to remove from messages. */
   readonly secrets: readonly string[];
+  /** What may be wrong with the URL. */
+  readonly warnings: readonly string[];
   /** @throws UnusableStore; and UsageError, TypeError or RangeError if the store does not accept its options. */
   open(options?: OpenStoreOptions): Promise<ManagedStore>;
 }
@@ -48,6 +50,7 @@ export function storeNamedBy({ store, prefix: option, owner }: StoreSettings): N
     location: `${targets.map(({ name }) => name).join(', ')}${under}`,
     prefix,
     secrets: targets.flatMap((target) => target.secrets ?? []),
+    warnings: ambiguitiesOf(targets),
     open: (options) => connect(targets, { prefix, owner, ...options }),
   };
 }

@@ -4,10 +4,11 @@
  * @module dlock-js/open
  */
 import { checkOptions, requirements } from '../base/arguments.js';
+import { warnOnce } from '../base/warnings.js';
 import type { LockStore, Query } from '../index.js';
 import { loadStore } from './load.js';
 import type { OpenStoreOptions } from './options.js';
-import { targetsOf } from './store-url.js';
+import { ambiguitiesOf, targetsOf } from './store-url.js';
 
 export type { OpenStoreOptions };
 
@@ -58,5 +59,7 @@ export async function openStore(
   must(TypeError, typeof most === 'number', 'maxConnections', 'be a number', most);
   const isEnough = Number.isInteger(most) && most >= 2;
   must(RangeError, isEnough, 'maxConnections', 'be a whole number, at least 2', most);
-  return loadStore(targetsOf(text), options);
+  const targets = targetsOf(text);
+  for (const warning of ambiguitiesOf(targets)) warnOnce(warning, 'DLOCK_AMBIGUOUS_URL');
+  return loadStore(targets, options);
 }

@@ -13,6 +13,20 @@ import { SqlPool } from './sql.js';
 
 const files = ['ssl-ca', 'ssl-cert', 'ssl-key'] as const;
 
+/**
+ * The settings of mysql2 and mariadb that affect neither the server, the database, the table nor the security of the
+ * login. So `socketPath`, `initSql`, `sessionVariables` and `flags`, among others, stay refused.
+ */
+const tuning = `acquireTimeout arrayParenthesis autoJsonMap bigIntAsNumber bigNumberStrings bitOneIsBoolean bulk
+  charsetNumber checkDuplicate checkNumberRange compress connectAttributes connectionLimit connectTimeout dateStrings
+  debug debugCompress debugLen decimalAsNumber decimalNumbers disableEval enableKeepAlive forceVersionCheck foundRows
+  fullResult gracefulEnd idleTimeout initializationTimeout insertIdAsNumber jsonStrings keepAliveDelay
+  keepAliveInitialDelay keepEof leakDetectionTimeout logParam maxAllowedColumns maxAllowedPacket maxIdle
+  maxPreparedStatements metaAsArray metaEnumerable minDelayValidation minimumIdle multipleStatements namedPlaceholders
+  nestTables noControlAfterUse permitLocalInfile permitSetMultiParamEntries pingTimeout pipelining prepareCacheLength
+  queryTimeout queueLimit resetAfterUse resetOnRelease rowsAsArray socketTimeout stringifyObjects supportBigNumbers
+  trace typeCast waitForConnections`;
+
 /** Knows the parameters of `mysql`, and those that hosting providers and other clients add to a `DATABASE_URL`. */
 const scheme: Scheme = {
   names: ['mysql', 'mariadb'],
@@ -23,7 +37,7 @@ const scheme: Scheme = {
   ifSeveralHosts: 'name the primary, or an address that follows it',
   honoured: `table socket ssl-mode ${files.join(' ')} ssl sslaccept connect_timeout allowPublicKeyRetrieval`,
   skipped: `characterEncoding charset collation connection_limit encoding parseTime pool
-    pool_timeout reconnect serverTimezone socket_timeout statement_cache_size timezone useUnicode`,
+    pool_timeout reconnect serverTimezone socket_timeout statement_cache_size timezone useUnicode ${tuning}`,
   refused: {
     'ssl=false': 'write ssl-mode=DISABLED',
     sslMode: 'write it as ssl-mode',

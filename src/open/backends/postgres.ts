@@ -14,6 +14,26 @@ import { type LoginSettings, PostgresLogin } from './postgres-login.js';
 import { tlsOptionsOf, withVariables } from './postgres-settings.js';
 import { SqlPool } from './sql.js';
 
+/**
+ * The settings of pg and postgres.js that affect neither the server, the database, the table nor security. postgres.js
+ * sends all parameters that it does not know to the server, so the list has the usual ones of those, too. Others stay
+ * refused, since some choose the table, as `search_path` and `role` do.
+ */
+const tuning = `allowExitOnIdle backoff binary cancel_timeout client_min_messages connectionTimeoutMillis DateStyle
+  datestyle debug default_transaction_isolation fetch_types idle_in_transaction_session_timeout idle_session_timeout
+  idle_timeout idleTimeoutMillis infer IntervalStyle intervalstyle jit keep_alive keepAlive keepAliveInitialDelayMillis
+  lock_timeout max max_lifetime max_pipeline maxLifetimeSeconds maxUses min pipeline poolSize prepare publications
+  query_timeout queue_timeout scheduler slot statement_timeout TimeZone timezone transaction_timeout work_mem`;
+
+/** A `+` before a switch, after one such as `-c`, or at the end. The one in `TimeZone=Etc/GMT+5` is meant as a plus. */
+const plusForSpace = /\+(-|$)|(^|%20| )-[a-z]\+/i;
+
+/** The `+` stays a plus: running processes keep their locks in the table to which that reading leads. */
+const ambiguousPlus =
+  'The parameter options of the postgres:// URL has a +, which dlock and psql read as a plus, and pg as a space. ' +
+  'So the login may fail, or dlock and your application may use different tables. Write %20 for a space, or %2B for a plus. ' +
+  'If that changes the search_path, first stop all processes that use the old URL';
+
 /** Knows the parameters of psql, and those that hosting providers and other clients add to a `DATABASE_URL`. */
 const scheme: Scheme = {
   names: ['postgres', 'postgresql'],
@@ -36,7 +56,7 @@ const scheme: Scheme = {
   skipped: `binary_parameters client_encoding connection_limit encoding fallback_application_name gssencmode
     keepalives keepalives_count keepalives_idle keepalives_interval load_balance_hosts pgbouncer pool pool_timeout
     prepared_statements socket_timeout sslcompression sslsni statement_cache_size supa
-    target_session_attrs tcp_user_timeout uselibpqcompat workaround`,
+    target_session_attrs tcp_user_timeout uselibpqcompat workaround ${tuning}`,
   refused: {
     dbname: 'write the database after the host, as in postgres://host/database',
     'gssencmode=require': 'it encrypts by TLS alone; name an sslmode',
@@ -48,6 +68,8 @@ const scheme: Scheme = {
     'target_session_attrs=standby': 'a lock has to be written; name the primary',
     user: 'write it before the host, as in postgres://user:password@host',
   },
+  ambiguityOf: (name, value) =>
+    name === 'options' && plusForSpace.test(value) ? ambiguousPlus : undefined,
 };
 
 export const postgres: Backend = {

@@ -66,6 +66,29 @@ test('-v lists ignored parameters, and a read-only server gets advice', async ()
   assert.match(String(stderr), /\(ignored parameters: pgbouncer\)\n.*name its primary/);
 });
 
+test("the tuning parameters of the application's client change nothing", async () => {
+  await using database = await openDatabase();
+  for (const store of [
+    `${await sharedPostgres()}?statement_timeout=1&query_timeout=1&max=1`,
+    `${database.url}?connectionLimit=1&rowsAsArray=true&namedPlaceholders=true`,
+  ]) {
+    const outcome = await dlock(['tuned', '--', 'echo', 'ran'], { store });
+    assert.deepEqual([outcome.exitCode, outcome.stdout, outcome.stderr], [0, 'ran\n', '']);
+  }
+});
+
+test('an ambiguous + in options gets a warning, also with --quiet and --status', async () => {
+  const store = `${await sharedPostgres()}?options=--application_name=cron+--search_path=none`;
+  for (const args of [
+    ['plus', '--', 'true'],
+    ['--status', 'plus'],
+  ]) {
+    const outcome = await dlock(['--quiet', ...args], { store });
+    assert.equal(outcome.exitCode, 0);
+    assertLine(outcome, / warning: .* Write %20 for a space/);
+  }
+});
+
 test('69 at once if the database does not exist, also with --wait', async () => {
   const [mysql, postgres] = [await sharedMysql(), new URL(await sharedPostgres())];
   postgres.pathname = 'no_such_database';

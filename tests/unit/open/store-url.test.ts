@@ -307,11 +307,56 @@ describe('a DATABASE_URL of a hosting provider works', () => {
     ['mysql://host/app?reconnect=true&sslaccept=strict', 'reconnect'],
     ['mysql://host/app?ssl={"rejectUnauthorized":true}', ''],
     ['redis://host/0?family=0', 'family'],
+    [
+      'postgres://host?statement_timeout=5000&query_timeout=5000',
+      'statement_timeout,query_timeout',
+    ],
+    ['postgres://host?max=5&idle_timeout=20&prepare=false', 'max,idle_timeout,prepare'],
+    ['mysql://host/app?connectionLimit=5&dateStrings=true', 'connectionLimit,dateStrings'],
+    ['mariadb://host/app?acquireTimeout=9000&bigIntAsNumber=true', 'acquireTimeout,bigIntAsNumber'],
   ] as const) {
     test(url, async () => {
       const [target] = targetsOf(url);
       assert.equal(target?.skipped.join(), skipped);
       await target?.load({});
     });
+  }
+});
+
+describe('a parameter that chooses the table, the role, the socket or the security is refused', () => {
+  for (const [server, names] of Object.entries({
+    'postgres://host':
+      'search_path currentSchema role session_authorization database replication require_auth',
+    'mysql://host/app':
+      'socketPath localAddress database initSql sessionVariables permitRedirect flags enableCleartextPlugin',
+  })) {
+    for (const name of names.split(' ')) {
+      test(`${server}?${name}`, () =>
+        assert.throws(() => targetsOf(`${server}?${name}=x`), /does not know the parameter/));
+    }
+  }
+});
+
+describe('a + in the options of a postgres:// URL', () => {
+  const read = (options: string) => targetsOf(`postgres://host?options=${options}`)[0];
+  for (const options of [
+    '-c+search_path%3Dshop',
+    '--application_name=web+--search_path=shop',
+    '--geqo=off%20-c+search_path=shop',
+    'endpoint%3Done+-c%20search_path%3Dshop',
+    '--search_path=shop+',
+  ]) {
+    test(`stays a plus, but is ambiguous in ${options}`, () => {
+      assert.ok(read(options)?.name.endsWith(decodeURIComponent(options)));
+      assert.match(`${read(options)?.ambiguity}`, /%20 for a space, or %2B for a plus/);
+    });
+  }
+  for (const options of [
+    '-c%20TimeZone=Etc/GMT+5',
+    '--application_name=web%2B--search_path=shop%20--TimeZone=Etc/GMT+5',
+    '--application_name=objective-c+swift',
+    '-c%20search_path=shop&application_name=my+-app',
+  ]) {
+    test(`is not ambiguous in ${options}`, () => assert.equal(read(options)?.ambiguity, undefined));
   }
 });
