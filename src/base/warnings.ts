@@ -1,8 +1,22 @@
 /** Process warnings. In a file of its own, since stores need it without the events. */
+import { DlockError } from './errors.js';
 
-/** Tells the operator about trouble that no caller hears of, by `process.emitWarning`. */
-export function warn(message: string, code: string): void {
-  process.emitWarning(message, { type: 'DlockWarning', code });
+/**
+ * Tells the operator about trouble that no caller hears of, by `process.emitWarning`.
+ *
+ * @param error what it adds to the message becomes the warning's `detail`. To have a `cause`, the warning would have
+ * to be an Error, which Node.js refuses if it comes from a context of node:vm, as under Jest.
+ */
+export function warn(message: string, code: string, error?: unknown): void {
+  const facts = error instanceof DlockError ? factsOf(error) : [];
+  const detail = facts.filter((fact) => !message.includes(fact)).join('\n');
+  process.emitWarning(message, { type: 'DlockWarning', code, ...(detail && { detail }) });
+}
+
+/** Quotes only Dlock's own messages, which have no secrets. */
+function factsOf({ message, cause, causeCode }: DlockError): string[] {
+  if (cause instanceof DlockError) return [message, ...factsOf(cause)];
+  return causeCode === undefined ? [message] : [message, `The code of the cause is ${causeCode}`];
 }
 
 const given = new Set<string>();

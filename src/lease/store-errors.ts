@@ -1,4 +1,5 @@
 /** Builds the errors for requests that failed or got no answer. */
+import { refusedLoginFirst } from '../base/connection-errors.js';
 import { type Operation, reasonOf, StoreError } from '../base/errors.js';
 import { publish, type Subject } from '../base/events.js';
 import { textWithoutSecrets, withoutSecrets } from '../base/hidden-secrets.js';
@@ -41,6 +42,7 @@ export function reportStoreError(
 
 /** The error for a failed request. */
 export function storeErrorOf(name: string, operation: Operation, cause: unknown): StoreError {
-  const message = `The store failed to ${operation} ${lockNamed(name)}: ${reasonOf(cause)}`;
+  const reason = refusedLoginFirst(reasonOf(cause));
+  const message = `The store failed to ${operation} ${lockNamed(name)}: ${reason}`;
   return new StoreError(message, { cause, lock: partsOf(name).lock, operation });
 }

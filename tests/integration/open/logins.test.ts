@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
-import { locked } from 'dlock-js';
+import { acquire, locked, type StoreError, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import mysql2 from 'mysql2';
 import { createConnection } from 'mysql2/promise';
@@ -12,7 +12,7 @@ import { dlock, fresh } from '../../support/command.js';
 import { passOn, startProxy } from '../../support/proxy/proxy.js';
 import { listenOnFreePort } from '../../support/servers/ports.js';
 import { startPostgres } from '../../support/servers/postgres.js';
-import { startMysqlWithoutTls } from '../../support/servers.js';
+import { startMysqlWithoutTls, startRedis } from '../../support/servers.js';
 import { findSdkFromSources, starts } from './backends.js';
 
 for (const [name, start, path] of [
@@ -36,6 +36,28 @@ for (const [name, start, path] of [
     await using store = await openStore(url, { timeout: '1m' });
     assert.equal(await store.extend('job', 'nobody', 60_000), false);
     assert.equal(connections, 4);
+  });
+}
+
+for (const [name, start, path, refusal] of [
+  ['Redis', () => startRedis(), '', 'WRONGPASS'],
+  ['PostgreSQL', () => startPostgres(), '', 'role "stranger" does not exist'],
+  ['MySQL', startMysqlWithoutTls, '/mysql', "Access denied for user 'stranger'"],
+] as const) {
+  test(`${name}: a request that times out after a refused login names that refusal first`, async () => {
+    await using server = await start();
+    let isSilent = false;
+    await using proxy = await startProxy(server.port, (link) => isSilent || passOn(link));
+    const url = new URL(server.url + path);
+    Object.assign(url, { username: 'stranger', password: 'dummy', port: proxy.port });
+    await using store = await openStore(url);
+    await assert.rejects(tryAcquire(store, 'job'), new RegExp(refusal));
+    isSilent = true;
+    await assert.rejects(acquire(store, 'job', { wait: 100 }), ({ message }: StoreError) => {
+      assert.ok(message.startsWith(`The store failed to acquire lock "job": ${refusal}`), message);
+      return message.includes('(no answer within 100 ms');
+    });
+    proxy.refuse();
   });
 }
 

@@ -1,4 +1,4 @@
-/** The stack of a `StoreError` names the function of the application that has awaited the call. */
+/** The stack of a `StoreError` or a `LeaseLostError` names the function of the application that has awaited the call. */
 import assert from 'node:assert/strict';
 import { after, beforeEach, type TestContext, test } from 'node:test';
 import { pause } from '../../../src/base/clock.js';
@@ -7,6 +7,8 @@ import {
   acquire,
   acquireAll,
   adopt,
+  type Lease,
+  LeaseLostError,
   type LockStore,
   lead,
   locked,
@@ -56,14 +58,14 @@ const errorOf = (call: Call): Promise<StoreError> =>
     ),
   );
 
-async function assertNamesCaller(call: Call): Promise<StoreError> {
+async function assertNamesCaller(call: Call, name = 'StoreError'): Promise<StoreError> {
   const error = await errorOf(call);
-  assert.ok(error.stack?.startsWith(`StoreError: ${error.message}\n`), error.stack);
+  assert.ok(error.stack?.startsWith(`${name}: ${error.message}\n`), error.stack);
   assert.match(`${error.stack}`, /at async importPrices /);
   return error;
 }
 
-function jobOf(t: TestContext, body: () => void, signal?: AbortSignal) {
+function jobOf(t: TestContext, body: (lease: Lease) => unknown, signal?: AbortSignal) {
   const job = schedule(store, 'job', '@yearly', body, { catchUp: 0, onError: nothing, signal });
   t.after(() => void job.stop());
   return job;
@@ -180,4 +182,89 @@ test('the error of a body stays untouched', async (t) => {
   await assertUntouched((own) => once(store, 'x', 'p', throwing(own)));
   await assertUntouched((own) => lead(store, 'x', throwing(own)));
   await assertUntouched((own) => jobOf(t, throwing(own)).run());
+});
+
+type Held = Pick<Lease, 'held' | 'signal' | 'assertHeld' | 'extend'>;
+type Body = (lease: Held) => Promise<unknown>;
+
+const holders: Record<string, (body: Body, t: TestContext) => Promise<unknown>> = {
+  locked: (body) => locked(store, 'x', body),
+  once: (body) => once(store, 'x', 'p', body),
+  'job.run': (body, t) => jobOf(t, body).run(),
+  async 'await using'(body) {
+    await using lease = await acquire(store, 'x');
+    await body(lease);
+    lease.assertHeld();
+  },
+  async 'await using of several leases'(body) {
+    await using leases = await acquireAll(store, ['x', 'y']);
+    await body(leases);
+    leases.assertHeld();
+  },
+};
+
+const reactions: Record<string, (lease: Held) => unknown> = {
+  returns: nothing,
+  'calls assertHeld': (lease) => lease.assertHeld(),
+  'calls extend': (lease) => lease.extend(),
+  'throws the reason of the signal': (lease) => lease.signal.throwIfAborted(),
+};
+
+/** Lets all renewals fail, and resolves to the reason of the signal. */
+async function lose({ signal }: Held): Promise<unknown> {
+  fault = down;
+  await new Promise((resolve) => signal.addEventListener('abort', resolve));
+  fault = undefined;
+  return signal.reason;
+}
+
+for (const [holder, hold] of Object.entries(holders)) {
+  for (const [reaction, react] of Object.entries(reactions)) {
+    test(`${holder}: the loss names the caller if the work then ${reaction}`, async (t) => {
+      let reason: unknown;
+      const body: Body = async (lease) => {
+        reason = await lose(lease);
+        await react(lease);
+      };
+      assert.equal(await assertNamesCaller(() => hold(body, t), 'LeaseLostError'), reason);
+    });
+  }
+
+  test(`${holder}: a frozen loss stays the same object`, async (t) => {
+    let reason: unknown;
+    const body: Body = async (lease) => {
+      reason = Object.freeze(await lose(lease));
+    };
+    assert.equal(await errorOf(() => hold(body, t)), reason);
+  });
+}
+
+test("the application's Error.stackTraceLimit stays as it is", async () => {
+  const limit = Error.stackTraceLimit;
+  await errorOf(() => locked(store, 'x', lose));
+  assert.equal(Error.stackTraceLimit, limit);
+});
+
+test('the loss keeps the stack of the first call that has thrown it', async () => {
+  const error = await errorOf(() =>
+    locked(store, 'x', async function writeRows(lease) {
+      await lose(lease);
+      lease.assertHeld();
+    }),
+  );
+  assert.match(`${error.stack}`, /at writeRows /);
+});
+
+test('recordIn names its caller if the store says that the lease is lost', async () => {
+  store = { ...store, record: async () => false };
+  const record = () => once(store, 'x', 'p', (_, run) => run.recordIn(async () => []));
+  await assertNamesCaller(record, 'LeaseLostError');
+});
+
+test('a LeaseLostError of the application stays untouched', async () => {
+  const own = new LeaseLostError('of the application', { lock: 'x' });
+  const { stack } = own;
+  const body = (lease: Lease) => lose(lease).then(() => Promise.reject(own));
+  assert.equal(await errorOf(() => locked(store, 'x', body)), own);
+  assert.equal(own.stack, stack);
 });

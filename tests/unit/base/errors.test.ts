@@ -98,3 +98,27 @@ test("errors that are each other's cause do not cause an endless search", () => 
 test('an error from another node:vm context is described like any other', () => {
   assert.equal(reasonOf(runInNewContext('new RangeError()')), 'RangeError');
 });
+
+test("causeCode is the first code among the causes, other than Dlock's own", () => {
+  const refused = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' });
+  const failed = (cause: unknown) => new StoreError('x', { ...about, cause });
+  for (const [cause, code] of [
+    [refused, 'ECONNREFUSED'],
+    [new Error('wrapped', { cause: refused }), 'ECONNREFUSED'],
+    [new AggregateError([new Error('slow'), refused]), 'ECONNREFUSED'],
+    [failed(refused), 'ECONNREFUSED'],
+    [Object.assign(new Error('unauthorized', { cause: refused }), { code: 13 }), 13],
+  ]) {
+    assert.equal({ ...failed(cause) }.causeCode, code);
+  }
+  const circular = new Error('circular');
+  circular.cause = circular;
+  const unreadable = {
+    get code() {
+      throw new Error('no access');
+    },
+  };
+  for (const cause of [undefined, null, 'text', failed(circular), { code: {} }, unreadable]) {
+    assert.ok(!('causeCode' in failed(cause)));
+  }
+});

@@ -1,0 +1,19 @@
+/** How a message names the last connection error of a store, while requests fail for lack of a connection. */
+
+export const lastConnectionError = 'the last connection error was: ';
+
+/** The words with which servers refuse a login. */
+const refusals = [
+  /\b(WRONGPASS|NOAUTH|ERR AUTH|ERR invalid password)\b/, // Redis
+  /authentication failed/i, // PostgreSQL, MongoDB and etcd
+  /no pg_hba\.conf entry|role ".*" (does not exist|is not permitted to log in)/, // PostgreSQL
+  /Access denied for user/, // MySQL
+];
+
+/** Moves a refused login to the front of a reason, which would otherwise read as if the server were down. */
+export function refusedLoginFirst(reason: string): string {
+  const [symptom = '', last = ''] = reason.split(`; ${lastConnectionError}`, 2);
+  // A quorum lists the reasons of its members in brackets.
+  const isRefused = !symptom.includes('(') && refusals.some((words) => words.test(last));
+  return isRefused ? `${last} (${symptom})` : reason;
+}

@@ -1,0 +1,33 @@
+/** A refused login comes first in a message. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { refusedLoginFirst } from '../../../src/base/connection-errors.js';
+
+const silence = 'no answer within 500 ms; the client is not connected';
+const after = (error: string) => `${silence}; the last connection error was: ${error}`;
+
+for (const refusal of [
+  'WRONGPASS invalid username-password pair or user is disabled.',
+  'NOAUTH Authentication required.',
+  'ERR invalid password',
+  'password authentication failed for user "app"',
+  'role "app" does not exist',
+  'no pg_hba.conf entry for host "10.0.0.1", user "app", database "app", no encryption',
+  "Access denied for user 'app'@'localhost' (using password: YES)",
+  'Authentication failed.',
+]) {
+  test(`"${refusal}" comes first`, () => {
+    assert.equal(refusedLoginFirst(after(refusal)), `${refusal} (${silence})`);
+    assert.equal(refusedLoginFirst(refusal), refusal);
+  });
+}
+
+test('other connection errors and the reasons of a quorum keep their order', () => {
+  for (const reason of [
+    silence,
+    after('connect ECONNREFUSED 127.0.0.1:6379'),
+    `there is no majority (store 1: ${after('WRONGPASS')}; store 2: no answer yet)`,
+  ]) {
+    assert.equal(refusedLoginFirst(reason), reason);
+  }
+});
