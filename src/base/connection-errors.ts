@@ -6,8 +6,9 @@ export const lastConnectionError = 'the last connection error was: ';
 const refusals = [
   /\b(WRONGPASS|NOAUTH|ERR AUTH|ERR invalid password)\b/, // Redis
   /authentication failed/i, // PostgreSQL, MongoDB and etcd
-  /no pg_hba\.conf entry|role ".*" (does not exist|is not permitted to log in)/, // PostgreSQL
-  /Access denied for user/, // MySQL
+  /no pg_hba\.conf entry|(role|database) ".*" (does not exist|is not permitted to log in)/, // PostgreSQL
+  /\bSASL: /, // pg, if the server asks for a password and the URL has none
+  /Access denied|Unknown database/, // MySQL
 ];
 
 /** Moves a refused login to the front of a reason, which would otherwise read as if the server were down. */

@@ -15,8 +15,8 @@ export function warn(message: string, code: string, error?: unknown): void {
 
 /** Quotes only Dlock's own messages, which have no secrets. */
 function factsOf({ message, cause, causeCode }: DlockError): string[] {
-  if (cause instanceof DlockError) return [message, ...factsOf(cause)];
-  return causeCode === undefined ? [message] : [message, `The code of the cause is ${causeCode}`];
+  const facts = cause instanceof DlockError ? [message, cause.message] : [message];
+  return causeCode === undefined ? facts : [...facts, `The code of the cause is ${causeCode}`];
 }
 
 const given = new Set<string>();

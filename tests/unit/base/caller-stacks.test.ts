@@ -208,6 +208,8 @@ const reactions: Record<string, (lease: Held) => unknown> = {
   'calls assertHeld': (lease) => lease.assertHeld(),
   'calls extend': (lease) => lease.extend(),
   'throws the reason of the signal': (lease) => lease.signal.throwIfAborted(),
+  'calls extend in a timer': (lease) =>
+    new Promise((resolve) => setImmediate(() => void lease.extend().catch(nothing).then(resolve))),
 };
 
 /** Lets all renewals fail, and resolves to the reason of the signal. */
@@ -253,6 +255,37 @@ test('the loss keeps the stack of the first call that has thrown it', async () =
     }),
   );
   assert.match(`${error.stack}`, /at writeRows /);
+});
+
+test('the loss keeps the stack of the work that has noticed it', async () => {
+  const error = await errorOf(() =>
+    locked(store, 'x', function writeRows(lease) {
+      clock.block(60_000);
+      lease.signal.throwIfAborted();
+    }),
+  );
+  assert.match(`${error.stack}`, /at writeRows /);
+});
+
+test('the loss names the caller although a listener has released the lease', async () => {
+  const body = async (lease: Lease) => {
+    lease.signal.addEventListener('abort', () => void lease.release());
+    await lose(lease);
+    await pause(1);
+  };
+  await assertNamesCaller(() => locked(store, 'x', body), 'LeaseLostError');
+});
+
+test('assertHeld of several leases names its caller, and repeated calls add no frames', async () => {
+  const leases = await clock.passing(acquireAll(store, ['x', 'y']));
+  const loss = (await clock.passing(lose(leases))) as Error;
+  const stacks = [1, 2].map(function writeRows() {
+    assert.throws(() => leases.assertHeld());
+    return `${loss.stack}`;
+  });
+  assert.match(`${stacks[0]}`, /at writeRows /);
+  assert.equal(stacks[1], stacks[0]);
+  await clock.passing(leases.release());
 });
 
 test('recordIn names its caller if the store says that the lease is lost', async () => {

@@ -10,10 +10,16 @@ for (const refusal of [
   'WRONGPASS invalid username-password pair or user is disabled.',
   'NOAUTH Authentication required.',
   'ERR invalid password',
+  'ERR AUTH <password> called without any password configured for the default user.',
   'password authentication failed for user "app"',
   'role "app" does not exist',
+  'role "app" is not permitted to log in',
+  'database "shop" does not exist',
+  'SASL: SCRAM-SERVER-FIRST-MESSAGE: client password must be a string',
   'no pg_hba.conf entry for host "10.0.0.1", user "app", database "app", no encryption',
   "Access denied for user 'app'@'localhost' (using password: YES)",
+  'Access denied, this account is locked',
+  "Unknown database 'shop'",
   'Authentication failed.',
 ]) {
   test(`"${refusal}" comes first`, () => {

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { pause } from '../../../src/base/clock.js';
-import { acquire, type LockStore, lead, locked, once } from '../../../src/index.js';
+import { warn } from '../../../src/base/warnings.js';
+import { acquire, LeaseLostError, type LockStore, lead, locked, once } from '../../../src/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { useFakeClock } from '../../support/fake-clock.js';
@@ -59,6 +60,7 @@ const cases: [code: string, after: string, (t: TestContext) => Promise<unknown>]
       await using _ = await acquire(failingTo('release'), 'x');
     },
   ],
+  ['DLOCK_RELEASE_IN_DOUBT', 'a scheduled run', (t) => runJob(t, failingTo('release'))],
   ['DLOCK_RELEASE_IN_DOUBT', 'locked', () => locked(failingTo('release'), 'x', nothing)],
   [
     'DLOCK_RECORD_IN_DOUBT',
@@ -106,4 +108,12 @@ test('DLOCK_LEASE_LOST keeps its message, and its detail says why the lease was 
       ],
     ],
   );
+});
+
+test('an error that is its own cause gives a warning', async () => {
+  const error = new LeaseLostError('circular', { lock: 'x' });
+  error.cause = error;
+  warn(error.message, 'DLOCK_SCHEDULE', error);
+  await new Promise(setImmediate);
+  assert.equal(warnings[0]?.message, 'circular');
 });
