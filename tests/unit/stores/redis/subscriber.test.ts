@@ -1,7 +1,6 @@
 /** How a RedisSubscriber replaces its connection, without a server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../../src/base/clock.js';
 import {
   RedisSubscriber,
   type SubscriberConnection,
@@ -38,6 +37,12 @@ function subscriberWith(
     timeout,
   );
   return { subscriber, subscribed, events };
+}
+
+/** The time limit of a subscription does not keep the process alive. */
+function stayingAlive(promise: Promise<void>): Promise<void> {
+  const timer = setInterval(() => {}, 1_000);
+  return promise.finally(() => clearInterval(timer));
 }
 
 const connect = async () => {};
@@ -88,8 +93,7 @@ test('a channel whose watcher gave up while the client connected is not subscrib
     subscriber.watch('b', () => {}),
     /not subscribed within/,
   );
-  // The time limit alone does not keep the process alive.
-  await Promise.all([refused, pause(100)]);
+  await stayingAlive(refused);
   finish();
   await settled();
   assert.deepEqual(subscribed[1], ['mailbox', 'a']);
@@ -167,8 +171,7 @@ test('a connection that is closed while it connects subscribes to nothing', asyn
   const slow = () => new Promise<void>((resolve) => (finish = resolve));
   const { subscriber, subscribed } = subscriberWith([slow], 10);
   const watching = subscriber.watch('a', () => {});
-  // The time limit of a subscription keeps no process alive.
-  await Promise.all([assert.rejects(watching, /not subscribed/), pause(20)]);
+  await stayingAlive(assert.rejects(watching, /not subscribed/));
   finish();
   await settled();
   assert.deepEqual(subscribed, [[]]);
