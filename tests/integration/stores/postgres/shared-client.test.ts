@@ -1,12 +1,13 @@
 /** The application uses the store's client, too: it sets time limits, sends queries that fail, and ends the client. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { locked, tryAcquire } from 'dlock-js';
+import { locked, StoreError, tryAcquire } from 'dlock-js';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Client, Pool } from 'pg';
 import postgres from 'postgres';
 import postgres4 from 'postgres4';
 import { eventually } from '../../../../src/testing/fixture.js';
+import { startProxy } from '../../../support/proxy/proxy.js';
 import { openSchema } from '../../../support/servers/postgres.js';
 import { nextMessage, startWorker } from '../../../support/workers.js';
 
@@ -34,9 +35,10 @@ for (const [client, open] of [
     assert.equal(outcome.ran, true);
   });
 
-  test(`${client}: a watch that begins after sql.end() does not keep the process alive`, async () => {
+  test(`${client}: a watch that begins after sql.end() does not keep the process alive`, async (t) => {
     const file = new URL('workers/end-then-watch.ts', import.meta.url);
     const worker = startWorker(file, database.url, client.slice(-1));
+    t.after(() => worker.kill());
     assert.equal(await nextMessage(worker), 'CONNECTION_ENDED');
     await eventually('it has exited', () => worker.exitCode === 0);
   });
@@ -64,3 +66,18 @@ test("pg: the application's query_timeout does not end a statement of the store"
   );
   assert.ok(lease);
 });
+
+for (const isFirst of [true, false]) {
+  test(`pg: a pool with pipeline: true can be ended while the store's ${isFirst ? 'first' : 'later'} statement hangs`, {
+    timeout: 60_000,
+  }, async () => {
+    const url = new URL(database.url);
+    await using proxy = await startProxy(Number(url.port));
+    url.port = `${proxy.port}`;
+    const pool = new Pool({ connectionString: url.href, pipeline: true, max: 1 });
+    await (isFirst ? pool.query('SELECT 1') : locked(new PostgresStore(pool), 'used', () => {}));
+    proxy.silence();
+    await assert.rejects(tryAcquire(new PostgresStore(pool, { timeout: 500 }), 'x'), StoreError);
+    await pool.end();
+  });
+}
