@@ -23,9 +23,9 @@ const tuning = `acquireTimeout arrayParenthesis autoJsonMap bigIntAsNumber bigNu
   fullResult gracefulEnd idleTimeout initializationTimeout insertIdAsNumber jsonStrings keepAliveDelay
   keepAliveInitialDelay keepEof leakDetectionTimeout logParam maxAllowedColumns maxAllowedPacket maxIdle
   maxPreparedStatements metaAsArray metaEnumerable minDelayValidation minimumIdle multipleStatements namedPlaceholders
-  nestTables noControlAfterUse permitLocalInfile permitSetMultiParamEntries pingTimeout pipelining prepareCacheLength
-  queryTimeout queueLimit resetAfterUse resetOnRelease rowsAsArray socketTimeout stringifyObjects supportBigNumbers
-  trace typeCast waitForConnections`;
+  nestTables noBackslashEscapes noControlAfterUse permitLocalInfile permitSetMultiParamEntries pingTimeout pipelining
+  prepareCacheLength queryTimeout queueLimit resetAfterUse resetOnRelease rowsAsArray socketTimeout stringifyObjects
+  supportBigNumbers trace typeCast waitForConnections`;
 
 /** Knows the parameters of `mysql`, and those that hosting providers and other clients add to a `DATABASE_URL`. */
 const scheme: Scheme = {

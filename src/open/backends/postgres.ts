@@ -20,13 +20,18 @@ import { SqlPool } from './sql.js';
  * refused, since some choose the table, as `search_path` and `role` do.
  */
 const tuning = `allowExitOnIdle backoff binary cancel_timeout client_min_messages connectionTimeoutMillis DateStyle
-  datestyle debug default_transaction_isolation fetch_types idle_in_transaction_session_timeout idle_session_timeout
-  idle_timeout idleTimeoutMillis infer IntervalStyle intervalstyle jit keep_alive keepAlive keepAliveInitialDelayMillis
-  lock_timeout max max_lifetime max_pipeline maxLifetimeSeconds maxUses min pipeline poolSize prepare publications
-  query_timeout queue_timeout scheduler slot statement_timeout TimeZone timezone transaction_timeout work_mem`;
+  datestyle debug default_transaction_deferrable default_transaction_isolation extra_float_digits fetch_types
+  idle_in_transaction_session_timeout idle_session_timeout idle_timeout idleTimeoutMillis infer IntervalStyle
+  intervalstyle jit keep_alive keepAlive keepAliveInitialDelayMillis lock_timeout max max_lifetime maxLifetimeSeconds
+  max_pipeline maxUses min pipeline plan_cache_mode poolSize prepare publications query_timeout queue_timeout scheduler
+  slot statement_timeout tcp_keepalives_count tcp_keepalives_idle tcp_keepalives_interval TimeZone timezone
+  transaction_timeout work_mem`;
 
-/** A `+` before a switch, after one such as `-c`, or at the end. The one in `TimeZone=Etc/GMT+5` is meant as a plus. */
-const plusForSpace = /\+(-|$)|(^|%20| )-[a-z]\+/i;
+/**
+ * A `+` before a switch or a space, at the end, after a switch such as `-c`, or after the backslash that escapes a
+ * space. The one in `TimeZone=Etc/GMT+5` is meant as a plus.
+ */
+const plusForSpace = /\+(-|%2D|%20| |$)|((^|%20| )-[a-z]|\\|%5C)\+/i;
 
 /** The `+` stays a plus: running processes keep their locks in the table to which that reading leads. */
 const ambiguousPlus =

@@ -345,6 +345,9 @@ describe('a + in the options of a postgres:// URL', () => {
     '--geqo=off%20-c+search_path=shop',
     'endpoint%3Done+-c%20search_path%3Dshop',
     '--search_path=shop+',
+    '--search_path=shop+%20--jit=off',
+    '--search_path%3Dshop%2C%5C+public',
+    '--search_path=shop,\\+public',
   ]) {
     test(`stays a plus, but is ambiguous in ${options}`, () => {
       assert.ok(read(options)?.name.endsWith(decodeURIComponent(options)));
