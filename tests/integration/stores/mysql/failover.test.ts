@@ -140,6 +140,19 @@ describe('mysql: a failover', { concurrency: true }, () => {
       await lease.extend();
     });
 
+    test(`${name}: the store tries the idle connections again after the next failover`, async () => {
+      await using full = await openFull(ports()[1]);
+      const store = new MysqlStore(full.pool, { timeout: '1m' });
+      const extend = () => store.extend(name, 'ours', 1_000).catch(() => 'refused');
+      await demote(full.pool);
+      await extend();
+      await eventually('two requests get past ten read-only connections', async () => {
+        await demote(full.pool);
+        await extend();
+        return (await extend()) === false;
+      });
+    });
+
     test(`${name}: if all connections stay read-only, a request tries no more than the idle ones`, async () => {
       await using full = await openFull(ports()[1]);
       let sent = 0;
