@@ -6,7 +6,8 @@ export const lastConnectionError = 'the last connection error was: ';
 const refusals = [
   /\b(WRONGPASS|NOAUTH|ERR AUTH|ERR invalid password)\b/, // Redis
   /authentication failed/i, // PostgreSQL, MongoDB and etcd
-  /no pg_hba\.conf entry|(role|database) ".*" (does not exist|is not permitted to log in)/, // PostgreSQL
+  /no pg_hba\.conf entry|permission denied for database/, // PostgreSQL
+  /(role|database) ".*" (does not exist|is not permitted to log in)/, // PostgreSQL
   /\bSASL: /, // pg, if the server asks for a password and the URL has none
   /Access denied|Unknown database/, // MySQL
 ];

@@ -288,6 +288,35 @@ test('assertHeld of several leases names its caller, and repeated calls add no f
   await clock.passing(leases.release());
 });
 
+test('the stack of a loss stays short if a thousand callers get it', async () => {
+  const error = await assertNamesCaller(
+    () =>
+      locked(store, 'x', async (lease) => {
+        const lost = lose(lease);
+        await Promise.all(
+          Array.from({ length: 1_000 }, async () => {
+            await lost;
+            lease.assertHeld();
+          }),
+        );
+      }),
+    'LeaseLostError',
+  );
+  assert.ok(`${error.stack}`.split('\n').length < 100, error.stack);
+});
+
+test("a failure of the application's Error.prepareStackTrace does not hide a loss", async (t) => {
+  const { prepareStackTrace } = Error;
+  t.after(() => Object.assign(Error, { prepareStackTrace }));
+  const body = async (lease: Lease) => {
+    await lose(lease);
+    Error.prepareStackTrace = () => {
+      throw new TypeError('this frame has no file');
+    };
+  };
+  assert.ok((await errorOf(() => locked(store, 'x', body))) instanceof LeaseLostError);
+});
+
 test('recordIn names its caller if the store says that the lease is lost', async () => {
   store = { ...store, record: async () => false };
   const record = () => once(store, 'x', 'p', (_, run) => run.recordIn(async () => []));

@@ -15,6 +15,7 @@ for (const refusal of [
   'role "app" does not exist',
   'role "app" is not permitted to log in',
   'database "shop" does not exist',
+  'permission denied for database "shop"',
   'SASL: SCRAM-SERVER-FIRST-MESSAGE: client password must be a string',
   'no pg_hba.conf entry for host "10.0.0.1", user "app", database "app", no encryption',
   "Access denied for user 'app'@'localhost' (using password: YES)",
