@@ -305,6 +305,15 @@ test('the stack of a loss stays short if a thousand callers get it', async () =>
   assert.ok(`${error.stack}`.split('\n').length < 100, error.stack);
 });
 
+test('only the first 100 calls on a lost lease capture a stack', async (t) => {
+  const lease = await clock.passing(acquire(store, 'x'));
+  await clock.passing(lose(lease));
+  const capture = t.mock.method(Error, 'captureStackTrace');
+  for (let call = 0; call < 1_000; call++) assert.throws(() => lease.assertHeld(), LeaseLostError);
+  assert.equal(capture.mock.callCount(), 100);
+  await clock.passing(lease.release());
+});
+
 test("a failure of the application's Error.prepareStackTrace does not hide a loss", async (t) => {
   const { prepareStackTrace } = Error;
   t.after(() => Object.assign(Error, { prepareStackTrace }));
