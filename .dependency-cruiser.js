@@ -13,6 +13,7 @@ const layers = [
   'api/',
   'waiting/',
   'lease/',
+  'requests/',
   'store.ts',
   'base/',
 ].map((name) => `^src/${name.replace('.', '\\.')}`);

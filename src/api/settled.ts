@@ -3,8 +3,8 @@
 import { Alarm } from '../base/alarm.js';
 import { checkOptions } from '../base/arguments.js';
 import type { WithDurations } from '../base/duration.js';
-import { backgroundEnded } from '../lease/background.js';
 import { checkStore, readWait } from '../lease/options.js';
+import { backgroundEnded } from '../requests/background.js';
 import type { LockStore } from '../store.js';
 
 /** Options of `settled`. */

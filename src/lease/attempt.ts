@@ -1,13 +1,13 @@
 /** One attempt to take a lock. It ends with a lease, a refusal, or an error, after which the lock is given back. */
 import { type Moment, now } from '../base/clock.js';
 import { type DlockEvents, publish } from '../base/events.js';
+import { withdrawn } from '../requests/admission.js';
+import { type Lock, LockRequest } from '../requests/request.js';
+import { allowRetries } from '../requests/retry-throttle.js';
+import { reportStoreError } from '../requests/store-errors.js';
 import type { Attempt } from '../store.js';
-import { withdrawn } from './admission.js';
 import { HeldLease } from './lease.js';
 import type { ResolvedOptions } from './options.js';
-import { type Lock, LockRequest } from './request.js';
-import { allowRetries } from './retry-throttle.js';
-import { reportStoreError } from './store-errors.js';
 import { newToken } from './token.js';
 
 /** The store says that somebody else holds the lock. */

@@ -8,11 +8,11 @@ import type { LeaseLostError } from '../base/errors.js';
 import { publish } from '../base/events.js';
 import { lockNamed } from '../base/names.js';
 import { warn } from '../base/warnings.js';
+import type { LockRequest } from '../requests/request.js';
 import type { LeaseOwner } from '../store.js';
 import { type LocalLease, LocalLock } from './local-locks.js';
 import { expired, givenAway, heldTooLong, notOurs } from './losses.js';
 import { ownerOf } from './owner.js';
-import type { LockRequest } from './request.js';
 
 /**
  * When a lease expires: its ttl after the request was sent, less a margin of 1 % and 2 ms, since clocks differ in

@@ -9,7 +9,7 @@
 import { randomUUID } from 'node:crypto';
 import { clock } from '../base/clock.js';
 import { doneToken, recordLock } from '../base/names.js';
-import { LockRequest } from '../lease/request.js';
+import { LockRequest } from '../requests/request.js';
 import type { Plan } from './plan.js';
 
 /** A store that answers within this many milliseconds has had no time for a failover. */

@@ -3,9 +3,9 @@
  * was busy with callers that came earlier.
  */
 import type { Moment } from '../base/clock.js';
-import { lastAnswerOf } from '../lease/admission.js';
-import type { LockRequest } from '../lease/request.js';
-import { noAnswer } from '../lease/store-errors.js';
+import { lastAnswerOf } from '../requests/admission.js';
+import type { LockRequest } from '../requests/request.js';
+import { noAnswer } from '../requests/store-errors.js';
 import type { LockStore } from '../store.js';
 import type { Waiter } from './waiter.js';
 

@@ -5,11 +5,11 @@ import { Alarm } from '../base/alarm.js';
 import { clock, type Moment, now, oneLoopIteration } from '../base/clock.js';
 import { hintsOf } from '../base/connection-hints.js';
 import type { Linked } from '../base/line.js';
-import { withdrawn } from '../lease/admission.js';
 import { type AttemptOptions, LockAttempt, type Refusal } from '../lease/attempt.js';
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
-import type { Lock } from '../lease/request.js';
+import { withdrawn } from '../requests/admission.js';
+import type { Lock } from '../requests/request.js';
 
 /**
  * How long before the end of a wait the store is asked for the last time, at most, in milliseconds. Other libraries

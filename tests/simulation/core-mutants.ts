@@ -88,7 +88,7 @@ export const coreMutants: readonly Mutant[] = [
   },
   {
     name: 'an unanswered extension to another ttl is forgotten',
-    file: 'lease/request.ts',
+    file: 'requests/request.ts',
     text: 'this.extensions.add(ttl, new PendingRequests(this.timeout).add(answer));',
     replacement: '',
   },
@@ -173,7 +173,7 @@ export const coreMutants: readonly Mutant[] = [
   },
   {
     name: 'a request has no time limit',
-    file: 'lease/request.ts',
+    file: 'requests/request.ts',
     text: 'new TimeLimit(timeout,',
     replacement: 'new TimeLimit(Infinity,',
   },
@@ -209,7 +209,7 @@ export const coreMutants: readonly Mutant[] = [
   },
   {
     name: 'a finished request keeps its abort listener',
-    file: 'lease/request.ts',
+    file: 'requests/request.ts',
     text: 'stopListening?.();',
     replacement: 'void stopListening;',
   },

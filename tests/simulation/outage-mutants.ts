@@ -46,19 +46,19 @@ export const outageMutants: readonly Mutant[] = [
   },
   {
     name: 'a refused try ignores the failed requests of its process',
-    file: 'lease/request.ts',
+    file: 'requests/request.ts',
     text: '|| !isInDoubt()) return answer;',
     replacement: '|| true) return answer;',
   },
   {
     name: 'a refused try asks again without releasing the failed requests',
-    file: 'lease/request.ts',
+    file: 'requests/request.ts',
     text: 'Promise.all(releaseSuspects(this))',
     replacement: 'Promise.all([])',
   },
   {
     name: 'a refused try releases the failed requests, but does not ask again',
-    file: 'lease/request.ts',
+    file: 'requests/request.ts',
     text: 'caller.isWaiting() ? this.#sendAttempt(caller) : answer',
     replacement: 'answer',
   },

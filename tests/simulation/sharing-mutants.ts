@@ -40,19 +40,19 @@ export const sharingMutants: readonly Mutant[] = [
   },
   {
     name: 'a shared request asks for an exclusive lock',
-    file: 'lease/request.ts',
+    file: 'requests/request.ts',
     text: 'limit === 1 || !store.acquireShared',
     replacement: 'limit > 0 || !store.acquireShared',
   },
   {
     name: 'an exclusive request uses acquireShared',
-    file: 'lease/request.ts',
+    file: 'requests/request.ts',
     text: 'limit === 1 || !store.acquireShared',
     replacement: '!store.acquireShared',
   },
   {
     name: 'a shared request allows one holder too many',
-    file: 'lease/request.ts',
+    file: 'requests/request.ts',
     text: 'store.acquireShared(name, token, ttl, limit, patience)',
     replacement: 'store.acquireShared(name, token, ttl, limit + 1, patience)',
   },

@@ -15,7 +15,7 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../../lease/options.js';
-import { reportStoreError } from '../../lease/store-errors.js';
+import { reportStoreError } from '../../requests/store-errors.js';
 import type { LockStore } from '../../store.js';
 import { acquireOrWait, timedOut } from '../acquire.js';
 import { throughOutages } from '../outages.js';

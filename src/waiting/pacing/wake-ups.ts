@@ -10,7 +10,7 @@ import { disposerOf } from '../../base/dispose.js';
 import { growingPauses, spread } from '../../base/pauses.js';
 import { Sleep } from '../../base/sleep.js';
 import type { Refusal } from '../../lease/attempt.js';
-import type { Lock } from '../../lease/request.js';
+import type { Lock } from '../../requests/request.js';
 import type { News } from '../../store.js';
 import { Approach } from './approach.js';
 import { hasForeignHolder, planForeignPoll } from './foreign-polls.js';

@@ -5,7 +5,7 @@ import { pause } from '../../../src/base/clock.js';
 import { StoreRetry } from '../../../src/cli/store-retry.js';
 import { isTransient } from '../../../src/cli/transient-errors.js';
 import { tryAcquire } from '../../../src/index.js';
-import { storeErrorOf } from '../../../src/lease/store-errors.js';
+import { storeErrorOf } from '../../../src/requests/store-errors.js';
 import type { Json } from '../../../src/stores/etcd/answers.js';
 import { Gateway } from '../../../src/stores/etcd/gateway.js';
 import { EtcdStore } from '../../../src/stores/etcd/index.js';

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/clock.js';
-import { withdrawn } from '../../../src/lease/admission.js';
 import { LockAttempt } from '../../../src/lease/attempt.js';
 import { HeldLease } from '../../../src/lease/lease.js';
 import { leaseOptions, resolveOptions } from '../../../src/lease/options.js';
-import { LockRequest } from '../../../src/lease/request.js';
+import { withdrawn } from '../../../src/requests/admission.js';
+import { LockRequest } from '../../../src/requests/request.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { thief } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';

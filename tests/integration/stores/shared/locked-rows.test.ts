@@ -6,7 +6,7 @@ import { MysqlStore } from 'dlock-js/mysql';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Pool } from 'pg';
 import { periodLock } from '../../../../src/base/names.js';
-import { LockRequest } from '../../../../src/lease/request.js';
+import { LockRequest } from '../../../../src/requests/request.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { openDatabase } from '../../../support/mysql.js';
 import { never } from '../../../support/scripted-store.js';
