@@ -18,12 +18,17 @@ const layers = [
   'base/',
 ].map((name) => `^src/${name.replace('.', '\\.')}`);
 
-const upwards = layers.slice(1).map((layer, index) => ({
-  name: `${layer.slice(5)} imports only from further down`,
-  severity: 'error',
-  from: { path: layer },
-  to: { path: layers.slice(0, index + 1) },
-}));
+/** The same holds for the folders of `base/`. The files beside these folders have no order. */
+const baseLayers = ['arguments/', 'errors/', 'time/'].map((name) => `^src/base/${name}`);
+
+const upwards = [layers, baseLayers].flatMap((order) =>
+  order.slice(1).map((layer, index) => ({
+    name: `${layer.slice(5)} imports only from further down`,
+    severity: 'error',
+    from: { path: layer },
+    to: { path: order.slice(0, index + 1) },
+  })),
+);
 
 /** What the package's users import: see subpaths.json. */
 const subpaths = JSON.parse(readFileSync(new URL('subpaths.json', import.meta.url), 'utf8'));

@@ -12,7 +12,7 @@ export { locked, type Outcome } from './api/locked.js';
 export { once } from './api/once.js';
 export type { Run } from './api/record-in.js';
 export { type SettledOptions, settled } from './api/settled.js';
-export type { Duration, WithDurations } from './base/duration.js';
+export type { Duration, WithDurations } from './base/arguments/duration.js';
 export {
   AcquireTimeoutError,
   DlockError,
@@ -21,9 +21,9 @@ export {
   type LossReason,
   type Operation,
   StoreError,
-} from './base/errors.js';
+} from './base/errors/errors.js';
 export { type DlockEvents, type LeaseEvent, type LockEvent, subscribe } from './base/events.js';
-export { followFakeTimers } from './base/fake-timers.js';
+export { followFakeTimers } from './base/time/fake-timers.js';
 export type { Lease } from './lease/lease.js';
 export type { AcquireOptions, LeadOptions, LeaseOptions, OnceOptions } from './lease/options.js';
 export type { LeaseTicket } from './lease/ticket.js';

@@ -1,8 +1,8 @@
 /** `settled`: waits until the process can exit without leaving a lock taken. */
 
-import { Alarm } from '../base/alarm.js';
-import { checkOptions } from '../base/arguments.js';
-import type { WithDurations } from '../base/duration.js';
+import { checkOptions } from '../base/arguments/arguments.js';
+import type { WithDurations } from '../base/arguments/duration.js';
+import { Alarm } from '../base/time/alarm.js';
 import { checkStore, readWait } from '../lease/options.js';
 import { backgroundEnded } from '../requests/background.js';
 import type { LockStore } from '../store.js';

@@ -1,8 +1,9 @@
 /** Releases the lock that a failed, late or aborted request may have taken. */
-import { clock, idlePause } from './clock.js';
-import { growingPauses } from './pauses.js';
+
 import type { PendingRequests } from './pending.js';
-import { Sleep } from './sleep.js';
+import { clock, idlePause } from './time/clock.js';
+import { growingPauses } from './time/pauses.js';
+import { Sleep } from './time/sleep.js';
 
 /** A request that may have taken its lock, or may take it later, although no caller has the lease. */
 export interface AbandonedRequest {

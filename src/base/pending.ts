@@ -1,5 +1,5 @@
 /** Tracks the requests that a store may still carry out, although they have failed, timed out or been aborted. */
-import { clock, idlePause } from './clock.js';
+import { clock, idlePause } from './time/clock.js';
 
 /**
  * Requests that may still take effect. A request in flight may be carried out at any time, since a client may queue it

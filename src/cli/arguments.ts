@@ -1,9 +1,9 @@
 /** Reads dlock's arguments, and the URL of the store from the environment. */
 
-import { defaults } from '../base/defaults.js';
-import { durationWarning, isForever, parseDuration } from '../base/duration.js';
-import { periodWarning } from '../base/periods.js';
-import { shown } from '../base/shown.js';
+import { defaults } from '../base/arguments/defaults.js';
+import { durationWarning, isForever, parseDuration } from '../base/arguments/duration.js';
+import { periodWarning } from '../base/arguments/periods.js';
+import { shown } from '../base/errors/shown.js';
 import { UsageError } from '../open/errors.js';
 import {
   missingDashes,

@@ -1,7 +1,7 @@
 /** dlock's options, and the settings that all of its uses share. */
 import { parseArgs } from 'node:util';
-import { defaults } from '../base/defaults.js';
-import { meantOption } from '../base/guesses.js';
+import { defaults } from '../base/arguments/defaults.js';
+import { meantOption } from '../base/arguments/guesses.js';
 import { UsageError } from '../open/errors.js';
 import { exitCodes } from './exit-status.js';
 

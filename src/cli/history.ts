@@ -1,8 +1,9 @@
 /** Records the last success or the last failure of `dlock --once`, in the same way as `schedule` does. */
-import { reasonOf } from '../base/errors.js';
-import { textWithoutSecrets } from '../base/hidden-secrets.js';
-import { doneToken } from '../base/names.js';
-import { within } from '../base/time-limit.js';
+
+import { doneToken } from '../base/arguments/names.js';
+import { reasonOf } from '../base/errors/errors.js';
+import { textWithoutSecrets } from '../base/errors/hidden-secrets.js';
+import { within } from '../base/time/time-limit.js';
 import type { LockStore } from '../index.js';
 import { historyLife, lastRecord } from '../schedule/format.js';
 import type { Reporter } from './output/reporter.js';

@@ -1,7 +1,7 @@
 /** The directory for locks if no store is named. */
 import { accessSync, constants, mkdirSync, statSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
-import { shown } from '../base/shown.js';
+import { shown } from '../base/errors/shown.js';
 import { UnusableStore } from '../open/client.js';
 import { listedUser } from '../open/user.js';
 

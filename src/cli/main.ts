@@ -1,6 +1,6 @@
 /** The command `dlock`, which runs another command while it holds a lock. See docs/cli.md. */
 import { once } from 'node:events';
-import { reasonOf } from '../base/errors.js';
+import { reasonOf } from '../base/errors/errors.js';
 import { UsageError } from '../open/errors.js';
 import { readArguments, type Settings } from './arguments.js';
 import { refuseInvalidText } from './encoding.js';

@@ -1,6 +1,6 @@
 /** One run of dlock: starts the command under the lock, waits for the release, and reports the result. */
-import { shown } from '../base/shown.js';
-import { within } from '../base/time-limit.js';
+import { shown } from '../base/errors/shown.js';
+import { within } from '../base/time/time-limit.js';
 import { StoreError } from '../index.js';
 import type { Settings } from './arguments.js';
 import { type ExitStatus, exitCodes } from './exit-status.js';

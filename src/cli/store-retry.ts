@@ -1,8 +1,8 @@
 /** With `--wait`, dlock also waits for a store that is not up yet, is full, or does not answer for a while. */
 import { onAbort } from '../base/abort.js';
-import { Alarm } from '../base/alarm.js';
-import { clock, pause } from '../base/clock.js';
-import { growingPauses } from '../base/pauses.js';
+import { Alarm } from '../base/time/alarm.js';
+import { clock, pause } from '../base/time/clock.js';
+import { growingPauses } from '../base/time/pauses.js';
 import { StoreError, subscribe } from '../index.js';
 import { UnusableStore } from '../open/client.js';
 import { isTransient } from './transient-errors.js';

@@ -1,8 +1,8 @@
 /** Opens the store that the user named, or the default one. */
 
-import { defaults } from '../base/defaults.js';
-import { shown } from '../base/shown.js';
-import { within } from '../base/time-limit.js';
+import { defaults } from '../base/arguments/defaults.js';
+import { shown } from '../base/errors/shown.js';
+import { within } from '../base/time/time-limit.js';
 import type { StoreTarget } from '../open/backend.js';
 import { directoryTarget } from '../open/backends/file.js';
 import { memoryTarget } from '../open/backends/memory.js';

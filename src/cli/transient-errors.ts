@@ -2,7 +2,7 @@
  * Which errors of a store may end by themselves. Unknown errors count as permanent: with a wrong password or a
  * missing table, `--wait forever` must fail rather than hang.
  */
-import { causesOf } from '../base/errors.js';
+import { causesOf } from '../base/errors/errors.js';
 
 /** Patterns for the `code` or the `name` of a transient error. */
 const codes = [

@@ -1,6 +1,7 @@
 /** One attempt to take a lock. It ends with a lease, a refusal, or an error, after which the lock is given back. */
-import { type Moment, now } from '../base/clock.js';
+
 import { type DlockEvents, publish } from '../base/events.js';
+import { type Moment, now } from '../base/time/clock.js';
 import { withdrawn } from '../requests/admission.js';
 import { type Lock, LockRequest } from '../requests/request.js';
 import { allowRetries } from '../requests/retry-throttle.js';

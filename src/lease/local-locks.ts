@@ -1,6 +1,7 @@
 /** The locks that this process holds or waits for. */
-import type { Moment } from '../base/clock.js';
+
 import { type ConnectionHints, hintsOf } from '../base/connection-hints.js';
+import type { Moment } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 
 /** A lease of this process, as far as the queue for its lock needs it. */

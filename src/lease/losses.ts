@@ -1,6 +1,7 @@
 /** The errors for leases that are no longer held. */
-import { LeaseLostError, type LossReason } from '../base/errors.js';
-import { lockNamed, partsOf } from '../base/names.js';
+
+import { lockNamed, partsOf } from '../base/arguments/names.js';
+import { LeaseLostError, type LossReason } from '../base/errors/errors.js';
 
 function lossOf(name: string, why: string, reason?: LossReason, cause?: unknown): LeaseLostError {
   const message = `The lease on ${lockNamed(name)} is lost: ${why}`;

@@ -10,12 +10,12 @@ import {
   millisecondsOf,
   readTime,
   requirements,
-} from '../base/arguments.js';
-import { longestTimer } from '../base/clock.js';
-import { defaults } from '../base/defaults.js';
-import { type Duration, isForever, type WithDurations } from '../base/duration.js';
-import { checkLength, checkName, lockNamed } from '../base/names.js';
-import { shown } from '../base/shown.js';
+} from '../base/arguments/arguments.js';
+import { defaults } from '../base/arguments/defaults.js';
+import { type Duration, isForever, type WithDurations } from '../base/arguments/duration.js';
+import { checkLength, checkName, lockNamed } from '../base/arguments/names.js';
+import { shown } from '../base/errors/shown.js';
+import { longestTimer } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 
 /** Options of a lease. */

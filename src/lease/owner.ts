@@ -1,6 +1,6 @@
 /** Describes the process that holds a lease. Renewals send this owner to the store, and `dlock --status` shows it. */
 import { hostname } from 'node:os';
-import { clock } from '../base/clock.js';
+import { clock } from '../base/time/clock.js';
 import type { LeaseOwner, LockStore } from '../store.js';
 
 /** The owner of a lease that was granted `heldFor` milliseconds ago. Undefined if the store records no owners. */

@@ -2,12 +2,13 @@
  * The state of one lease: when it expires, its renewal, and its end. It is separate from the caller's `HeldLease`, so
  * that the garbage collector can remove a `HeldLease` that the caller forgot to release. The renewals then stop.
  */
-import { Alarm } from '../base/alarm.js';
-import { type Moment, now } from '../base/clock.js';
-import type { LeaseLostError } from '../base/errors.js';
+
+import { lockNamed } from '../base/arguments/names.js';
+import type { LeaseLostError } from '../base/errors/errors.js';
+import { warn } from '../base/errors/warnings.js';
 import { publish } from '../base/events.js';
-import { lockNamed } from '../base/names.js';
-import { warn } from '../base/warnings.js';
+import { Alarm } from '../base/time/alarm.js';
+import { type Moment, now } from '../base/time/clock.js';
 import type { LockRequest } from '../requests/request.js';
 import type { LeaseOwner } from '../store.js';
 import { type LocalLease, LocalLock } from './local-locks.js';

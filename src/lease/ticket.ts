@@ -1,6 +1,6 @@
 /** The ticket by which a lease goes from one process to another. */
-import { checkLimit, checkTime, requirements } from '../base/arguments.js';
-import { lockNamed } from '../base/names.js';
+import { checkLimit, checkTime, requirements } from '../base/arguments/arguments.js';
+import { lockNamed } from '../base/arguments/names.js';
 
 /**
  * What `handOver` returns and `adopt` takes, as plain JSON. Keep it secret, since anyone who knows it can hold or

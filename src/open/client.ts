@@ -1,5 +1,5 @@
 /** Imports the clients of the stores, which are optional packages. */
-import { reasonOf } from '../base/errors.js';
+import { reasonOf } from '../base/errors/errors.js';
 
 /** The store cannot be used. No lock was requested. */
 export class UnusableStore extends Error {}

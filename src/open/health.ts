@@ -1,6 +1,6 @@
 /** Whether a client can be trusted with the next request, judging by its answers and failures. */
-import { Alarm } from '../base/alarm.js';
-import { clock, now } from '../base/clock.js';
+import { Alarm } from '../base/time/alarm.js';
+import { clock, now } from '../base/time/clock.js';
 import { longestSilence } from '../stores/shared/pool/connection.js';
 import type { Probe } from './backend.js';
 

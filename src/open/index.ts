@@ -3,8 +3,8 @@
  *
  * @module dlock-js/open
  */
-import { checkOptions, requirements } from '../base/arguments.js';
-import { warnOnce } from '../base/warnings.js';
+import { checkOptions, requirements } from '../base/arguments/arguments.js';
+import { warnOnce } from '../base/errors/warnings.js';
 import type { LockStore, Query } from '../index.js';
 import { loadStore } from './load.js';
 import type { OpenStoreOptions } from './options.js';

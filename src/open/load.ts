@@ -1,5 +1,5 @@
 /** Creates the store for a target, or a quorum for several. Imports only the modules that these need. */
-import { shown } from '../base/shown.js';
+import { shown } from '../base/errors/shown.js';
 import { permanent, type StoreTarget } from './backend.js';
 import { UsageError } from './errors.js';
 import { ManagedStore } from './managed-store.js';

@@ -1,5 +1,5 @@
 /** The options of `openStore`. */
-import type { WithDurations } from '../base/duration.js';
+import type { WithDurations } from '../base/arguments/duration.js';
 import { type KeyedStoreOptions, readOptions } from '../stores/shared/options.js';
 import { UsageError } from './errors.js';
 

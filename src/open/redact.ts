@@ -4,7 +4,7 @@
  * Hiding every occurrence of a password can reveal it: `*** authentication failed for user "***"` is easy to complete.
  * So the places where errors quote credentials are always hidden, and other occurrences only if they cannot be chance.
  */
-import { causesOf } from '../base/errors.js';
+import { causesOf } from '../base/errors/errors.js';
 
 /**
  * The forms of a password that can be hidden wherever they occur.

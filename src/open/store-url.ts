@@ -1,6 +1,6 @@
 /** Reads the URL of a store, or a list of them. */
 import { join } from 'node:path';
-import { shown } from '../base/shown.js';
+import { shown } from '../base/errors/shown.js';
 import type { StoreTarget } from './backend.js';
 import { dynamodb } from './backends/dynamodb.js';
 import { etcd } from './backends/etcd.js';

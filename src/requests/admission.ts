@@ -2,9 +2,10 @@
  * Limits how many attempts a store has in flight. The others wait here, and not in the store's client: so renewals and
  * releases, which skip this line, find a free connection, and an attempt whose caller has given up is never sent.
  */
-import { clock, type Moment, now } from '../base/clock.js';
+
 import { Context } from '../base/context.js';
 import { Line, type Linked } from '../base/line.js';
+import { clock, type Moment, now } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 
 /** The caller of a request. */

@@ -1,5 +1,5 @@
 /** Connects a request to the code that waits for its answer. */
-import { clock } from '../base/clock.js';
+import { clock } from '../base/time/clock.js';
 import { type Caller, NotSent } from './admission.js';
 
 export type Send<T> = (caller: Caller) => Promise<T>;

@@ -2,8 +2,8 @@
  * Sends the releases of abandoned locks, a few at a time. In an outage every attempt fails, and each has a lock to give
  * back: all their releases together would fill the queue of the client, and burden a server in trouble.
  */
-import { clock } from '../base/clock.js';
-import { growingPauses } from '../base/pauses.js';
+import { clock } from '../base/time/clock.js';
+import { growingPauses } from '../base/time/pauses.js';
 import type { LockStore } from '../store.js';
 
 /** How many releases of one store may be in flight. The others wait in line. */

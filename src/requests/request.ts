@@ -3,11 +3,11 @@
  * their errors are wrapped.
  */
 import { onAbort } from '../base/abort.js';
-import { clock, idlePause, type Moment, now, type TimerKind } from '../base/clock.js';
-import type { Operation, StoreError } from '../base/errors.js';
+import type { Operation, StoreError } from '../base/errors/errors.js';
 import { giveBack } from '../base/give-back.js';
 import { PendingExtensions, PendingRequests } from '../base/pending.js';
-import { TimeLimit } from '../base/time-limit.js';
+import { clock, idlePause, type Moment, now, type TimerKind } from '../base/time/clock.js';
+import { TimeLimit } from '../base/time/time-limit.js';
 import type { Attempt, LeaseOwner, LockStore } from '../store.js';
 import { type Caller, type Kind, whenAdmitted, withdrawn } from './admission.js';
 import { inBackground } from './background.js';

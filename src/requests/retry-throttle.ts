@@ -2,7 +2,7 @@
  * Limits how often the calls with `waitForStore` try a store that is down. Each failed attempt costs errors, events and
  * background releases, so a thousand calls would otherwise keep the processor busy.
  */
-import { clock } from '../base/clock.js';
+import { clock } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 
 /** The least time between two retries on one store, in milliseconds. It is shorter than the pauses of a single call. */

@@ -3,8 +3,9 @@
  * one of them asks, and its refusal counts for all that were waiting at that moment. A later caller needs a later
  * request, since the lock may have come free before its call.
  */
-import { clock, type Moment, now } from '../base/clock.js';
+
 import { Context } from '../base/context.js';
+import { clock, type Moment, now } from '../base/time/clock.js';
 import type { Attempt, LockStore } from '../store.js';
 import type { Caller } from './admission.js';
 

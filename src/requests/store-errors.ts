@@ -1,9 +1,10 @@
 /** Builds the errors for requests that failed or got no answer. */
-import { refusedLoginFirst } from '../base/connection-errors.js';
-import { type Operation, reasonOf, StoreError } from '../base/errors.js';
+
+import { lockNamed, partsOf } from '../base/arguments/names.js';
+import { refusedLoginFirst } from '../base/errors/connection-errors.js';
+import { type Operation, reasonOf, StoreError } from '../base/errors/errors.js';
+import { textWithoutSecrets, withoutSecrets } from '../base/errors/hidden-secrets.js';
 import { publish, type Subject } from '../base/events.js';
-import { textWithoutSecrets, withoutSecrets } from '../base/hidden-secrets.js';
-import { lockNamed, partsOf } from '../base/names.js';
 import type { LockStore } from '../store.js';
 import { NotSent } from './admission.js';
 

@@ -3,7 +3,7 @@
  * release. The store may refuse a lock only because such a request holds it, and after an outage, the next background
  * release is seconds away. So a refused call sends the releases of these suspects at once.
  */
-import type { TimerKind } from '../base/clock.js';
+import type { TimerKind } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 
 interface Lock {

@@ -1,7 +1,7 @@
 /**
  * Follows the clock to know the latest due run. Starts an audit for each run for which this server does not stand by.
  */
-import { clock } from '../base/clock.js';
+import { clock } from '../base/time/clock.js';
 import { type AuditTerms, audit } from './audit.js';
 import { DueRun } from './due-run.js';
 import type { Plan } from './plan.js';

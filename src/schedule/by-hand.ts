@@ -1,8 +1,8 @@
 /** `job.run`: runs the body now, under the job's lock. */
 import type { Outcome } from '../api/locked.js';
-import { requirements } from '../base/arguments.js';
-import { forCaller } from '../base/caller-stacks.js';
-import { clock } from '../base/clock.js';
+import { requirements } from '../base/arguments/arguments.js';
+import { forCaller } from '../base/errors/caller-stacks.js';
+import { clock } from '../base/time/clock.js';
 import { lockJob, type Result, runAttempt } from './attempt.js';
 import { jobNamed, type Plan } from './plan.js';
 import { addToHistory, RunRecords } from './records.js';

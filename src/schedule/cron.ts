@@ -1,9 +1,9 @@
 /** The timetable of a cron pattern. croner does all the calendar work. */
 import { Cron, type CronOptions } from 'croner';
-import { requirements } from '../base/arguments.js';
-import { clock } from '../base/clock.js';
-import { reasonOf } from '../base/errors.js';
-import { shown } from '../base/shown.js';
+import { requirements } from '../base/arguments/arguments.js';
+import { reasonOf } from '../base/errors/errors.js';
+import { shown } from '../base/errors/shown.js';
+import { clock } from '../base/time/clock.js';
 import { adviceOn, patternWarning, warnOfMistake, zoneWarning } from './mistakes.js';
 import type { Timetable } from './timetable.js';
 

@@ -1,5 +1,5 @@
 /** Tells a user what to write instead of an option from another scheduler. */
-import { type Adviser, type Answers, adviceOn, answerTo } from '../base/guesses.js';
+import { type Adviser, type Answers, adviceOn, answerTo } from '../base/arguments/guesses.js';
 
 export const jobOptions: Answers = {
   attempts: 'attempts retries retryCount acquireAttemptsLimit',

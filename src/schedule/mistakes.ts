@@ -3,9 +3,9 @@
  * servers may still use them. The warnings about a pattern name no job, so that a thousand tenants cause only one.
  */
 
-import { clock, idlePause, ignoresFakeTimers } from '../base/clock.js';
-import { shown } from '../base/shown.js';
-import { warnOnce } from '../base/warnings.js';
+import { shown } from '../base/errors/shown.js';
+import { warnOnce } from '../base/errors/warnings.js';
+import { clock, idlePause, ignoresFakeTimers } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 import type { Timetable } from './timetable.js';
 

@@ -1,6 +1,6 @@
 /** Reads the pattern of a schedule: a cron pattern or an interval. */
-import { millisecondsOf, requirements } from '../base/arguments.js';
-import { parseDuration } from '../base/duration.js';
+import { millisecondsOf, requirements } from '../base/arguments/arguments.js';
+import { parseDuration } from '../base/arguments/duration.js';
 import { cronTimetable } from './cron.js';
 import type { Timetable } from './timetable.js';
 

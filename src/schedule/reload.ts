@@ -3,7 +3,7 @@
  * at that moment belongs to neither job. So the old job hands it on to the new one. It also hands on the time of
  * the last failure, since the store does not tell which server has failed.
  */
-import { clock, idlePause } from '../base/clock.js';
+import { clock, idlePause } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 import type { Plan } from './plan.js';
 import { tolerance } from './witness.js';

@@ -1,6 +1,6 @@
 /** Gives an error of a schedule to the application. */
-import { DlockError, reasonOf } from '../base/errors.js';
-import { warn } from '../base/warnings.js';
+import { DlockError, reasonOf } from '../base/errors/errors.js';
+import { warn } from '../base/errors/warnings.js';
 import { jobNamed, type Plan } from './plan.js';
 
 /** Names a run in a message. */

@@ -7,8 +7,8 @@
  * 3. servers that came after the last failure, one of which may be the server that failed, after a restart
  * 4. the server that has failed last
  */
-import { clock } from '../base/clock.js';
-import { sleepUnlessAborted } from '../base/sleep.js';
+import { clock } from '../base/time/clock.js';
+import { sleepUnlessAborted } from '../base/time/sleep.js';
 import { inTurn } from './backlog.js';
 import type { Plan } from './plan.js';
 import { ageOfLastFailure, type RunRecords } from './records.js';

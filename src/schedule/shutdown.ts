@@ -1,5 +1,5 @@
 /** Ends a job in two steps: first it starts nothing new, and then it aborts the body that is running. */
-import { Alarm } from '../base/alarm.js';
+import { Alarm } from '../base/time/alarm.js';
 
 export class Shutdown {
   readonly #stopping = new AbortController();

@@ -1,8 +1,8 @@
 /** Checks the store when a job starts. */
 import { onAbort } from '../base/abort.js';
-import type { StoreError } from '../base/errors.js';
-import { periodLock } from '../base/names.js';
-import { sleepUnlessAborted } from '../base/sleep.js';
+import { periodLock } from '../base/arguments/names.js';
+import type { StoreError } from '../base/errors/errors.js';
+import { sleepUnlessAborted } from '../base/time/sleep.js';
 import { newToken } from '../lease/token.js';
 import { LockRequest } from '../requests/request.js';
 import { storeErrorOf } from '../requests/store-errors.js';

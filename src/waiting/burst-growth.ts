@@ -2,7 +2,7 @@
  * Lets the bursts of a store grow while its callers fall behind. Small bursts keep a pool small, but four callers in each
  * round trip of 30 ms are only 133 a second. All locks of the store share the bound, or one lock would starve the others.
  */
-import { type Moment, now } from '../base/clock.js';
+import { type Moment, now } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 import type { Waiter } from './waiter.js';
 

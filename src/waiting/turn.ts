@@ -1,4 +1,4 @@
-import { clock } from '../base/clock.js';
+import { clock } from '../base/time/clock.js';
 
 /** How long a turn lasts after its first lease, in milliseconds, and how many leases it may have. */
 const longestTurn = 25;

@@ -2,7 +2,7 @@
  * Explains a wait that has run out although the lock was not known to be held. Either the store has not answered, or it
  * was busy with callers that came earlier.
  */
-import type { Moment } from '../base/clock.js';
+import type { Moment } from '../base/time/clock.js';
 import { lastAnswerOf } from '../requests/admission.js';
 import type { LockRequest } from '../requests/request.js';
 import { noAnswer } from '../requests/store-errors.js';

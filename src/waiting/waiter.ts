@@ -1,10 +1,10 @@
 /** A caller that waits for a lock. */
 
 import { onAbort } from '../base/abort.js';
-import { Alarm } from '../base/alarm.js';
-import { clock, type Moment, now, oneLoopIteration } from '../base/clock.js';
 import { hintsOf } from '../base/connection-hints.js';
 import type { Linked } from '../base/line.js';
+import { Alarm } from '../base/time/alarm.js';
+import { clock, type Moment, now, oneLoopIteration } from '../base/time/clock.js';
 import { type AttemptOptions, LockAttempt, type Refusal } from '../lease/attempt.js';
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';

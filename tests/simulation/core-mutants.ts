@@ -22,13 +22,13 @@ export const coreMutants: readonly Mutant[] = [
   },
   {
     name: 'suspensions of the machine are not noticed',
-    file: 'base/clock.ts',
+    file: 'base/time/clock.ts',
     text: 'suspended += step;',
     replacement: '',
   },
   {
     name: 'the deadline follows the wall clock, which can be set back',
-    file: 'base/clock.ts',
+    file: 'base/time/clock.ts',
     text: 'return monotonic + suspended;',
     replacement: 'return clock.wall();',
   },

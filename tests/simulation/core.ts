@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { compileFunction } from 'node:vm';
 import { build, type Plugin } from 'esbuild';
-import type { useClock } from '../../src/base/clock.js';
+import type { useClock } from '../../src/base/time/clock.js';
 import type { schedule } from '../../src/schedule/index.js';
 import type { MemcacheStore } from '../../src/stores/memcache/index.js';
 import type { QuorumStore } from '../../src/stores/quorum/index.js';
@@ -47,7 +47,7 @@ export interface Mutant {
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const entry = `
   export * from './src/index.ts';
-  export { useClock } from './src/base/clock.ts';
+  export { useClock } from './src/base/time/clock.ts';
   export { schedule } from './src/schedule/index.ts';
   export { MemcacheStore } from './src/stores/memcache/index.ts';
   export { QuorumStore } from './src/stores/quorum/index.ts';

@@ -2,7 +2,7 @@
  * A simulated process, with its own copy of the core and its own clocks. It can be stalled (time passes, but none of
  * its code runs), suspended with its machine (its monotonic clock stops as well), and killed.
  */
-import type { Clock } from '../../src/base/clock.js';
+import type { Clock } from '../../src/base/time/clock.js';
 import type { Lease } from '../../src/lease/lease.js';
 import type { Core, CoreCopy } from './core.js';
 import type { ScheduledEvent, World } from './world.js';

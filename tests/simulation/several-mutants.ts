@@ -128,13 +128,13 @@ export const severalMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader that sleeps between two attempts ignores an abort',
-    file: 'base/sleep.ts',
+    file: 'base/time/sleep.ts',
     text: '(signal) => signal && onAbort(signal, () => sleep.end())',
     replacement: '(signal) => signal && (() => {})',
   },
   {
     name: 'a leader that sleeps between two attempts leaves its abort listener',
-    file: 'base/sleep.ts',
+    file: 'base/time/sleep.ts',
     text: '  for (const stopListening of listeners) stopListening?.();\n',
     replacement: '',
   },

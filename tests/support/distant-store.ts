@@ -1,5 +1,5 @@
 /** One process's store object for a `MemoryStore` that is some way off, by the clock of the library. */
-import { clock, pause } from '../../src/base/clock.js';
+import { clock, pause } from '../../src/base/time/clock.js';
 import type { Attempt, LockStore } from '../../src/store.js';
 import type { MemoryStore } from '../../src/stores/memory/index.js';
 

@@ -1,7 +1,7 @@
 /** A clock for tests. Its time only advances when a test says so. It can also be set, and suspended. */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach } from 'node:test';
-import { type Clock, type TimerKind, useClock } from '../../src/base/clock.js';
+import { type Clock, type TimerKind, useClock } from '../../src/base/time/clock.js';
 
 /**
  * Call it at the top of a test file. The returned clock replaces that of the library during each test, and starts anew

@@ -1,5 +1,5 @@
 /** Changes the wall clock of the library for a while, without changing that of the machine. */
-import { clock, useClock } from '../../src/base/clock.js';
+import { clock, useClock } from '../../src/base/time/clock.js';
 
 export const day = 24 * 3_600_000;
 

@@ -1,6 +1,6 @@
 import { onAbort } from '../../base/abort.js';
-import { Sleep } from '../../base/sleep.js';
-import { TimeLimit } from '../../base/time-limit.js';
+import { Sleep } from '../../base/time/sleep.js';
+import { TimeLimit } from '../../base/time/time-limit.js';
 
 /**
  * Gives `work` a promise that resolves after a `TimeLimit` of `ms` milliseconds, or on an abort. After an abort, this

@@ -1,11 +1,11 @@
 /** `tryAcquireAll` and `acquireAll`: several locks, all or none. */
 
 import { onAbort } from '../../base/abort.js';
-import { requirements } from '../../base/arguments.js';
-import { forCaller } from '../../base/caller-stacks.js';
-import { clock } from '../../base/clock.js';
-import type { WithDurations } from '../../base/duration.js';
-import type { StoreError } from '../../base/errors.js';
+import { requirements } from '../../base/arguments/arguments.js';
+import type { WithDurations } from '../../base/arguments/duration.js';
+import { forCaller } from '../../base/errors/caller-stacks.js';
+import type { StoreError } from '../../base/errors/errors.js';
+import { clock } from '../../base/time/clock.js';
 import type { HeldLease } from '../../lease/lease.js';
 import {
   type AcquireOptions,

@@ -1,5 +1,5 @@
 /** Tries several locks together, for a caller of `acquireAll` that already has the locks before them. */
-import { type Moment, now } from '../../base/clock.js';
+import { type Moment, now } from '../../base/time/clock.js';
 import { LockAttempt, publishAbandoned } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import { LocalLock } from '../../lease/local-locks.js';

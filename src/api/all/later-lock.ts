@@ -1,6 +1,7 @@
 /** How `acquireAll` waits for a lock while it holds earlier ones. */
-import { clock } from '../../base/clock.js';
-import { StoreError } from '../../base/errors.js';
+
+import { StoreError } from '../../base/errors/errors.js';
+import { clock } from '../../base/time/clock.js';
 import type { LockAttempt } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import type { ResolvedOptions } from '../../lease/options.js';

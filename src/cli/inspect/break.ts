@@ -3,10 +3,11 @@
  * and its signal aborts. If it cannot reach the store, its lease expires first by its own clock. Either way, that
  * happens before the lock is free, since the expiry stays as it was.
  */
-import { reasonOf } from '../../base/errors.js';
-import { brokenToken, partsOf, periodLock } from '../../base/names.js';
-import { shown } from '../../base/shown.js';
-import { within } from '../../base/time-limit.js';
+
+import { brokenToken, partsOf, periodLock } from '../../base/arguments/names.js';
+import { reasonOf } from '../../base/errors/errors.js';
+import { shown } from '../../base/errors/shown.js';
+import { within } from '../../base/time/time-limit.js';
 import type { LockStore } from '../../index.js';
 import {
   answerTime,

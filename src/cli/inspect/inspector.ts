@@ -1,7 +1,7 @@
 /** Chooses how to read the locks of an open store. */
 
-import { defaults } from '../../base/defaults.js';
-import { within } from '../../base/time-limit.js';
+import { defaults } from '../../base/arguments/defaults.js';
+import { within } from '../../base/time/time-limit.js';
 import type { LoadedStore } from '../../open/backend.js';
 import { inspectDynamo, type ScanningClient } from '../../stores/dynamodb/inspect.js';
 import { inspectEtcd } from '../../stores/etcd/inspect.js';

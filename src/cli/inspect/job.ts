@@ -1,5 +1,5 @@
 /** Reads what `schedule` has recorded about a job. `schedule/format.ts` describes the records. */
-import { periodLock } from '../../base/names.js';
+import { periodLock } from '../../base/arguments/names.js';
 import type { LockStore } from '../../index.js';
 import { type Ending, historyLife, lastRecord, readAttempts } from '../../schedule/format.js';
 import { periodStateOf, type Survey } from './survey.js';

@@ -1,5 +1,5 @@
 /** Notices a period of `--once` that names the time of a scheduled run, but is spelt differently. */
-import { shown } from '../../base/shown.js';
+import { shown } from '../../base/errors/shown.js';
 import { attemptRecord, periodAt } from '../../schedule/format.js';
 
 /** A date, and then as much of the time and of the zone as the user has typed. */

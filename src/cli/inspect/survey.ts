@@ -1,6 +1,5 @@
 /** Reads the locks that the user asks about, and notes what the store cannot tell. */
-import { pause } from '../../base/clock.js';
-import { reasonOf } from '../../base/errors.js';
+
 import {
   brokenToken,
   doneToken,
@@ -8,9 +7,11 @@ import {
   periodLock,
   periodsOf,
   recordLock,
-} from '../../base/names.js';
-import { shown } from '../../base/shown.js';
-import { within } from '../../base/time-limit.js';
+} from '../../base/arguments/names.js';
+import { reasonOf } from '../../base/errors/errors.js';
+import { shown } from '../../base/errors/shown.js';
+import { pause } from '../../base/time/clock.js';
+import { within } from '../../base/time/time-limit.js';
 import {
   answerTime,
   type Holder,

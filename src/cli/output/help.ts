@@ -1,6 +1,6 @@
 /** The output of `dlock --help` and `dlock --version`. */
 import manifest from '../../../package.json' with { type: 'json' };
-import { defaults } from '../../base/defaults.js';
+import { defaults } from '../../base/arguments/defaults.js';
 
 export const version = manifest.version;
 

@@ -9,7 +9,7 @@
 import { write } from 'node:fs';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
-import { pause } from '../../base/clock.js';
+import { pause } from '../../base/time/clock.js';
 import type { Verbosity } from '../flags.js';
 
 const writeTo = promisify(write);

@@ -1,6 +1,7 @@
 /** Reports one run to the user: what the library does, from its events, and what the command does. */
-import { reasonOf } from '../../base/errors.js';
-import { lockNamed } from '../../base/names.js';
+
+import { lockNamed } from '../../base/arguments/names.js';
+import { reasonOf } from '../../base/errors/errors.js';
 import { type LeaseEvent, StoreError, subscribe } from '../../index.js';
 import { withRemedy } from '../../open/advice.js';
 import type { LockStatus } from '../../stores/shared/inspect.js';

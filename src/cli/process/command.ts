@@ -1,7 +1,7 @@
 /** The command that runs under the lease: how it is started, signalled and stopped. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { type Moment, now } from '../../base/clock.js';
+import { type Moment, now } from '../../base/time/clock.js';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';
 import { groupOf, startOf, uptime } from './list.js';

@@ -7,8 +7,8 @@
  * dlock got the signal. If the signal has ended it, the whole group got the signal.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { pause } from '../../base/clock.js';
-import { within } from '../../base/time-limit.js';
+import { pause } from '../../base/time/clock.js';
+import { within } from '../../base/time/time-limit.js';
 
 /** How long the sender may take to signal all processes of the group, in milliseconds. */
 export const groupDelay = 50;

@@ -1,6 +1,6 @@
 /** Watches a lease, and reports when the command must be stopped so that it ends before the lease does. */
-import { Alarm } from '../../base/alarm.js';
-import { now } from '../../base/clock.js';
+import { Alarm } from '../../base/time/alarm.js';
+import { now } from '../../base/time/clock.js';
 import { type Lease, type LeaseLostError, type Leases, subscribe } from '../../index.js';
 
 /**

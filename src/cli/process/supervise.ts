@@ -1,6 +1,6 @@
 /** Supervises the command while it runs: forwards signals to it, and stops it before its lease ends. */
 import { randomUUID } from 'node:crypto';
-import { type Moment, now, pause } from '../../base/clock.js';
+import { type Moment, now, pause } from '../../base/time/clock.js';
 import type { Lease, Leases } from '../../index.js';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';

@@ -4,8 +4,8 @@
  * ways: as descendants of the command, and by a mark in their environment. The mark also finds processes whose
  * parent has ended, which are no longer descendants.
  */
-import { type Moment, now, pause } from '../../base/clock.js';
-import { growingPauses } from '../../base/pauses.js';
+import { type Moment, now, pause } from '../../base/time/clock.js';
+import { growingPauses } from '../../base/time/pauses.js';
 import {
   groupOf,
   ignores,

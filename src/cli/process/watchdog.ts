@@ -8,7 +8,7 @@
  * Node.js puts its children into a job object, which ends them with their parent.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { lockNamed } from '../../base/names.js';
+import { lockNamed } from '../../base/arguments/names.js';
 import type { Messages } from '../output/messages.js';
 import { startOf } from './list.js';
 import { ProcessTree } from './tree.js';

@@ -1,6 +1,6 @@
 /** Fetches credentials anew when DynamoDB refuses them. The SDK keeps a key without an expiry for ever. */
-import { clock } from '../../base/clock.js';
-import { within } from '../../base/time-limit.js';
+import { clock } from '../../base/time/clock.js';
+import { within } from '../../base/time/time-limit.js';
 import type { DynamoClient } from '../../stores/dynamodb/index.js';
 
 export type SigningClient = DynamoClient & {

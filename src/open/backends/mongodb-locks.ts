@@ -4,7 +4,7 @@
  * the driver has connections. To get another one, it sends a ping while all of them are busy.
  */
 import type { Collection, Db, MongoClient } from 'mongodb';
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import type { MongoCollection } from '../../stores/mongodb/index.js';
 import { abortAfter } from '../../stores/shared/abort-after.js';
 import type { PooledConnection } from '../../stores/shared/pool/connection.js';

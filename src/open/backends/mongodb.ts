@@ -1,9 +1,9 @@
 /** MongoDB: a collection in the database that the URL names. */
 
 import type { MongoClient } from 'mongodb';
-import { defaultTable } from '../../base/defaults.js';
-import { reasonOf } from '../../base/errors.js';
-import { within } from '../../base/time-limit.js';
+import { defaultTable } from '../../base/arguments/defaults.js';
+import { reasonOf } from '../../base/errors/errors.js';
+import { within } from '../../base/time/time-limit.js';
 import type { News } from '../../index.js';
 import { graceOf } from '../../stores/shared/pool/connection.js';
 import type { Backend } from '../backend.js';

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect, TLSSocket } from 'node:tls';
 import type { Client, ClientConfig } from 'pg';
-import { clock } from '../../base/clock.js';
-import { reasonOf } from '../../base/errors.js';
+import { reasonOf } from '../../base/errors/errors.js';
+import { clock } from '../../base/time/clock.js';
 import type { Ssl } from './postgres-settings.js';
 import { firstBytes } from './sockets.js';
 

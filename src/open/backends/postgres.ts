@@ -1,7 +1,7 @@
 /** PostgreSQL, through pg. */
 
 import { isIPv6 } from 'node:net';
-import { defaultTable } from '../../base/defaults.js';
+import { defaultTable } from '../../base/arguments/defaults.js';
 import { type Backend, permanent } from '../backend.js';
 import { loadClient, tooOld } from '../client.js';
 import { UsageError } from '../errors.js';

@@ -1,6 +1,6 @@
 /** Creates a client of node-redis 4, 5 or 6: for a server, for a cluster, or through sentinels. */
-import { reasonOf } from '../../base/errors.js';
-import { spread } from '../../base/pauses.js';
+import { reasonOf } from '../../base/errors/errors.js';
+import { spread } from '../../base/time/pauses.js';
 import type { RedisClient } from '../../stores/redis/index.js';
 import type { ClientContext } from '../backend.js';
 import { type Host, hostAndPort } from '../hosts.js';

@@ -2,7 +2,7 @@
  * Finds a node of a cluster, or a sentinel, that answers. node-redis asks one after the other, and would wait forever
  * for one that is silent.
  */
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import { type Host, hostAndPort } from '../hosts.js';
 
 /** What a node knows: all nodes of its cluster, or the other sentinels and their master. */

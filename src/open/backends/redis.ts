@@ -1,7 +1,7 @@
 /** Redis and Valkey: a server, a cluster, or a server that sentinels monitor. */
 import { randomUUID } from 'node:crypto';
-import { defaults } from '../../base/defaults.js';
-import { causesOf, reasonOf } from '../../base/errors.js';
+import { defaults } from '../../base/arguments/defaults.js';
+import { causesOf, reasonOf } from '../../base/errors/errors.js';
 import type { LockStore } from '../../index.js';
 import type { RedisClient } from '../../stores/redis/index.js';
 import { type Backend, type Probe, pingByExtension } from '../backend.js';

@@ -1,5 +1,5 @@
 /** The pool of a store on an SQL database. It creates the table of the locks whenever a statement misses it. */
-import { reasonOf } from '../../base/errors.js';
+import { reasonOf } from '../../base/errors/errors.js';
 import { connectTimeoutFor, type PooledConnection } from '../../stores/shared/pool/connection.js';
 import { Pool } from '../../stores/shared/pool/index.js';
 import { sqlSizes } from '../../stores/shared/pool/settings.js';

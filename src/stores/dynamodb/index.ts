@@ -4,9 +4,9 @@
  * @module dlock-js/dynamodb
  */
 
-import { requirements } from '../../base/arguments.js';
-import { defaultTable } from '../../base/defaults.js';
-import type { WithDurations } from '../../base/duration.js';
+import { requirements } from '../../base/arguments/arguments.js';
+import { defaultTable } from '../../base/arguments/defaults.js';
+import type { WithDurations } from '../../base/arguments/duration.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { CasLocks } from '../shared/cas/cas-locks.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';

@@ -3,8 +3,8 @@
  * the HTTP client of Node.js that is as fast as gRPC, and needs no client package.
  */
 import type { ClientRequest } from 'node:http';
-import { clock } from '../../base/clock.js';
-import { TimeLimit } from '../../base/time-limit.js';
+import { clock } from '../../base/time/clock.js';
+import { TimeLimit } from '../../base/time/time-limit.js';
 import { EtcdError, invalidArgument, type Json, unauthenticated, unavailable } from './answers.js';
 import { type Credentials, Login } from './login.js';
 import { type EtcdTls, NoAnswer, Transport } from './transport.js';

@@ -4,8 +4,8 @@
  * @module dlock-js/etcd
  */
 import { randomBytes } from 'node:crypto';
+import type { WithDurations } from '../../base/arguments/duration.js';
 import { type ConnectionHints, combined } from '../../base/connection-hints.js';
-import type { WithDurations } from '../../base/duration.js';
 import type { Attempt, LeaseOwner, LockStore, News } from '../../store.js';
 import { BusyError } from '../shared/busy.js';
 import { ownerRecord } from '../shared/owner.js';

@@ -1,5 +1,5 @@
 /** Reads and breaks locks in etcd, for the command. */
-import type { WithDurations } from '../../base/duration.js';
+import type { WithDurations } from '../../base/arguments/duration.js';
 import {
   canBeLock,
   foreignKey,

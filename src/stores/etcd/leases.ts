@@ -2,8 +2,9 @@
  * The leases of etcd, with which keys expire. They last whole seconds, usually at least two. Each is used for a single
  * grant: so a request that arrives late can only affect a grant that has ended.
  */
-import { idlePause } from '../../base/clock.js';
+
 import { outsideCallers } from '../../base/context.js';
+import { idlePause } from '../../base/time/clock.js';
 import { unexpected } from '../shared/replies.js';
 import { count, EtcdError, notFound } from './answers.js';
 import type { Gateway } from './gateway.js';

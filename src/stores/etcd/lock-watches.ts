@@ -4,7 +4,7 @@
  * process, and those right behind it.
  */
 import { outsideCallers } from '../../base/context.js';
-import { within } from '../../base/time-limit.js';
+import { within } from '../../base/time/time-limit.js';
 import { backupWaiterDelays } from '../shared/queue-policy.js';
 import { type Wake, Watchers } from '../shared/watchers.js';
 import type { Gateway } from './gateway.js';

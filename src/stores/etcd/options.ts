@@ -1,7 +1,7 @@
 /** Checks the endpoints and options of an EtcdStore. No message contains a password. */
-import { checkOptions, requirements } from '../../base/arguments.js';
-import type { WithDurations } from '../../base/duration.js';
-import { shown } from '../../base/shown.js';
+import { checkOptions, requirements } from '../../base/arguments/arguments.js';
+import type { WithDurations } from '../../base/arguments/duration.js';
+import { shown } from '../../base/errors/shown.js';
 import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
 import type { Credentials } from './login.js';
 import type { EtcdTls } from './transport.js';

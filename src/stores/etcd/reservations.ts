@@ -2,7 +2,7 @@
  * Keeps track of when this store first saw each reservation of a lock. A reservation that is not taken up for
  * `reservationTtl` no longer keeps other tokens from taking the lock.
  */
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import { reservationTtl } from '../shared/queue-policy.js';
 import type { Pair } from './answers.js';
 

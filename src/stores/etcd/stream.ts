@@ -1,8 +1,8 @@
 /** Watches keys of etcd for changes, through a stream that reconnects when it is lost. */
 import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
-import { idlePause } from '../../base/clock.js';
-import { growingPauses } from '../../base/pauses.js';
+import { idlePause } from '../../base/time/clock.js';
+import { growingPauses } from '../../base/time/pauses.js';
 import { unexpected } from '../shared/replies.js';
 import { errorOf, type Json, list, type Pair, pairOf, parse, revisionOf } from './answers.js';
 import type { Gateway } from './gateway.js';

@@ -1,10 +1,10 @@
 /** Sends requests to one endpoint of etcd, over a pool of connections. None of them keeps the process alive. */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { clock } from '../../base/clock.js';
-import { reasonOf } from '../../base/errors.js';
-import { shown } from '../../base/shown.js';
-import { within } from '../../base/time-limit.js';
+import { reasonOf } from '../../base/errors/errors.js';
+import { shown } from '../../base/errors/shown.js';
+import { clock } from '../../base/time/clock.js';
+import { within } from '../../base/time/time-limit.js';
 import { Pool } from '../shared/pool/index.js';
 import { generousSizes } from '../shared/pool/settings.js';
 import { EtcdError, errorOf, type Json, parse } from './answers.js';

@@ -4,9 +4,9 @@
  * @module dlock-js/file
  */
 
+import type { WithDurations } from '../../base/arguments/duration.js';
 import { disposable } from '../../base/dispose.js';
-import type { WithDurations } from '../../base/duration.js';
-import { shown } from '../../base/shown.js';
+import { shown } from '../../base/errors/shown.js';
 import type { Attempt, LeaseOwner, LockStore, News } from '../../store.js';
 import { CasLocks } from '../shared/cas/cas-locks.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';

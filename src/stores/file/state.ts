@@ -2,7 +2,7 @@
  * The names in a `FileStore`: of the directory of a lock, and of the file in it whose name is the lock's state.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import { sha256 } from '../shared/sha256.js';
 
 export interface State {

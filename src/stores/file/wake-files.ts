@@ -6,7 +6,7 @@
 import { type FSWatcher, watch } from 'node:fs';
 import { rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import type { News } from '../../store.js';
 import type { WakeUp } from '../shared/cas/queued-lock.js';
 import { removeFiles } from './missing.js';

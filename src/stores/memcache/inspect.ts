@@ -2,7 +2,7 @@
 import { connect } from 'node:net';
 import { unescape as decode } from 'node:querystring';
 import { createInterface } from 'node:readline';
-import { clock, pause } from '../../base/clock.js';
+import { clock, pause } from '../../base/time/clock.js';
 import {
   canBeLock,
   foreignKey,

@@ -3,8 +3,9 @@
  *
  * @module dlock-js/memory
  */
-import { clock } from '../../base/clock.js';
-import type { WithDurations } from '../../base/duration.js';
+
+import type { WithDurations } from '../../base/arguments/duration.js';
+import { clock } from '../../base/time/clock.js';
 import type { Attempt, LockStore, News } from '../../store.js';
 import { QueuedLock } from '../shared/cas/queued-lock.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';

@@ -1,6 +1,6 @@
 /** Reads and breaks the locks of a `MongoStore`, for the command. */
 import type { Collection, Document } from 'mongodb';
-import { defaults } from '../../base/defaults.js';
+import { defaults } from '../../base/arguments/defaults.js';
 import { inspectCas } from '../shared/cas/inspect.js';
 import { type Inspector, pageSize } from '../shared/inspect.js';
 import { readableId } from '../shared/readable-id.js';

@@ -2,8 +2,8 @@
  * Sends the requests of a MongoStore, with options that override those of the client, the database and the collection.
  */
 
-import { reasonOf } from '../../base/errors.js';
-import { warnOnce } from '../../base/warnings.js';
+import { reasonOf } from '../../base/errors/errors.js';
+import { warnOnce } from '../../base/errors/warnings.js';
 import { abortAfter } from '../shared/abort-after.js';
 import { unexpected } from '../shared/replies.js';
 import type { MongoCollection } from './collection.js';

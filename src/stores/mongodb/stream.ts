@@ -2,10 +2,10 @@
  * Wakes waiting processes through a change stream. Each store has one, for the wake-ups to itself and to all stores.
  */
 import { randomBytes } from 'node:crypto';
-import { idlePause } from '../../base/clock.js';
 import { outsideCallers } from '../../base/context.js';
-import { growingPauses } from '../../base/pauses.js';
-import { within } from '../../base/time-limit.js';
+import { idlePause } from '../../base/time/clock.js';
+import { growingPauses } from '../../base/time/pauses.js';
+import { within } from '../../base/time/time-limit.js';
 import { type Wake, Watchers } from '../shared/watchers.js';
 import type { LockDocument } from './document.js';
 

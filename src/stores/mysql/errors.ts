@@ -1,5 +1,5 @@
 /** The errors of MySQL and MariaDB that the store handles, also if a query builder has wrapped them. */
-import { causesOf } from '../../base/errors.js';
+import { causesOf } from '../../base/errors/errors.js';
 
 /**
  * The server has rolled the statement back, and it can be repeated:

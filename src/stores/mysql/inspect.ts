@@ -1,8 +1,8 @@
 /** Reads and breaks locks in MySQL and MariaDB, for the command. `places.ts` explains the rows of waiting processes. */
 
 import type { Connection, QueryResult, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
-import { defaultTable } from '../../base/defaults.js';
-import { brokenToken, doneToken, periodLock, periodsOf } from '../../base/names.js';
+import { defaultTable } from '../../base/arguments/defaults.js';
+import { brokenToken, doneToken, periodLock, periodsOf } from '../../base/arguments/names.js';
 import {
   answerTime,
   hashOf,

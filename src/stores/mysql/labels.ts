@@ -1,5 +1,5 @@
 /** Writes the name and the owner of a lock for `dlock --status`, if the table has these optional columns. */
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import { lacksColumn } from './errors.js';
 import type { HashedRequest, Statement, Statements } from './statements.js';
 

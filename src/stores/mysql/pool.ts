@@ -1,6 +1,6 @@
 /** Sends statements through the application's pool of mysql2 or mariadb, and replaces connections that fail. */
-import { clock } from '../../base/clock.js';
-import { within } from '../../base/time-limit.js';
+import { clock } from '../../base/time/clock.js';
+import { within } from '../../base/time/time-limit.js';
 import type { Query } from '../../store.js';
 import { deadAfter } from '../shared/pool/connection.js';
 import type { Access } from '../shared/sql/connections.js';

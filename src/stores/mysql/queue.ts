@@ -3,8 +3,8 @@
  * it. So two tokens can never hold a lock at once, even if the queue is wrong or lost. `QueuedLock` specifies the
  * order.
  */
-import { clock } from '../../base/clock.js';
-import { within } from '../../base/time-limit.js';
+import { clock } from '../../base/time/clock.js';
+import { within } from '../../base/time/time-limit.js';
 import type { Attempt } from '../../store.js';
 import { isDenied } from './errors.js';
 import {

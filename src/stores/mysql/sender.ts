@@ -4,7 +4,7 @@
  * A statement waits a second for such a row in MariaDB, and up to 50 in MySQL, and occupies its connection meanwhile.
  * So if a row is likely to be locked, a probe that does not wait goes first.
  */
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import type { Query } from '../../store.js';
 import { LockedRows } from '../shared/sql/locked-rows.js';
 import { isRowLocked, isTableMissing, noSuchTable, repeatIfRolledBack } from './errors.js';

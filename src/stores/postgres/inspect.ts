@@ -1,8 +1,8 @@
 /** Reads and breaks locks in PostgreSQL, for the command. `queue-statements.ts` explains the columns. */
 
 import type { Client, QueryResultRow } from 'pg';
-import { defaultTable } from '../../base/defaults.js';
-import { periodLock, periodsOf } from '../../base/names.js';
+import { defaultTable } from '../../base/arguments/defaults.js';
+import { periodLock, periodsOf } from '../../base/arguments/names.js';
 import {
   answerTime,
   holderOf,

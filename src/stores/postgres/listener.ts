@@ -3,8 +3,8 @@
  * somebody watches any of them. It listens to two channels: the mailbox of this store, and the channel of the table for
  * news to all stores.
  */
-import { clock, idlePause } from '../../base/clock.js';
-import { growingPauses } from '../../base/pauses.js';
+import { clock, idlePause } from '../../base/time/clock.js';
+import { growingPauses } from '../../base/time/pauses.js';
 import { type Wake, Watchers } from '../shared/watchers.js';
 import { type ListenerConfig, Session } from './session.js';
 

@@ -1,5 +1,5 @@
 /** Sends statements through postgres.js, which by itself keeps its connections to the old primary after a failover. */
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import type { Access } from '../shared/sql/connections.js';
 import type { PostgresJsClient, PostgresQuery } from './clients.js';
 import { isReadOnly } from './errors.js';

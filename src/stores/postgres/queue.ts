@@ -1,5 +1,5 @@
 /** Requests for locks that have a queue or are shared, and what this store remembers of its places in the queues. */
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import type { Attempt } from '../../store.js';
 import { sha256 } from '../shared/sha256.js';
 import { booleanColumn, numberOf, timeOf } from './answers.js';

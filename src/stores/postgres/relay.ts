@@ -3,8 +3,8 @@
  * statement, which is sent in the async context of the release. All other requests for the lock wait until the release
  * has ended, since they might overtake it on another connection.
  */
-import { nextTick } from '../../base/next-tick.js';
-import { within } from '../../base/time-limit.js';
+import { nextTick } from '../../base/time/next-tick.js';
+import { within } from '../../base/time/time-limit.js';
 
 /** The token that asks for the lock right behind a release. */
 export interface Successor {

@@ -1,5 +1,5 @@
 /** The table of the locks: its name, and the statement that creates it. */
-import { requirements } from '../../base/arguments.js';
+import { requirements } from '../../base/arguments/arguments.js';
 
 /** `table` or `schema.table`. PostgreSQL allows 63 characters for each part. */
 const names = /^([\w$-]{1,63}\.)?[A-Za-z_][A-Za-z0-9_]{0,62}$/;

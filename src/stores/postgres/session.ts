@@ -1,6 +1,6 @@
 /** One connection for notifications, from opening to closing. */
-import { Alarm } from '../../base/alarm.js';
-import { within } from '../../base/time-limit.js';
+import { Alarm } from '../../base/time/alarm.js';
+import { within } from '../../base/time/time-limit.js';
 import { isClientEnded } from './errors.js';
 
 /** A connection that is only used for notifications. */

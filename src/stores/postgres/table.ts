@@ -1,6 +1,6 @@
 /** Runs the statements on the table of the locks. */
-import { clock, pause } from '../../base/clock.js';
-import { spread } from '../../base/pauses.js';
+import { clock, pause } from '../../base/time/clock.js';
+import { spread } from '../../base/time/pauses.js';
 import type { Query } from '../../store.js';
 import { LockedRows } from '../shared/sql/locked-rows.js';
 import { columnOf, rowsOf } from '../shared/sql/rows.js';

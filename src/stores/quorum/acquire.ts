@@ -1,6 +1,6 @@
 /** Acquires a lock from a majority of the members. Callers that compete for it try again, in several rounds. */
-import { clock, pause } from '../../base/clock.js';
-import { growingPauses } from '../../base/pauses.js';
+import { clock, pause } from '../../base/time/clock.js';
+import { growingPauses } from '../../base/time/pauses.js';
 import type { Attempt } from '../../store.js';
 import type { Member } from './member.js';
 import { Poll } from './poll.js';

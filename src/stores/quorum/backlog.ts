@@ -1,5 +1,5 @@
 /** Limits how many requests may wait for a member that does not answer. */
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 import { BusyError } from '../shared/busy.js';
 
 /** How many requests a silent member gets. They are the first that it answers if it comes back. */

@@ -1,9 +1,10 @@
 /** One store of a quorum: limits the time of its answers, and releases locks that it holds although no lease does. */
-import { clock } from '../../base/clock.js';
-import { defaults } from '../../base/defaults.js';
+
+import { defaults } from '../../base/arguments/defaults.js';
 import { giveBack } from '../../base/give-back.js';
 import { PendingRequests } from '../../base/pending.js';
-import { within } from '../../base/time-limit.js';
+import { clock } from '../../base/time/clock.js';
+import { within } from '../../base/time/time-limit.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { BusyError } from '../shared/busy.js';
 import { CheckedStore } from './checked-store.js';

@@ -1,6 +1,7 @@
 /** Keeps track of what one member may hold for the tokens of this process. */
-import { clock } from '../../base/clock.js';
+
 import { PendingExtensions, PendingRequests } from '../../base/pending.js';
+import { clock } from '../../base/time/clock.js';
 
 /** What a caller asks of each member. */
 export interface VoteRequest {

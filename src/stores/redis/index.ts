@@ -6,7 +6,7 @@
  *
  * @module dlock-js/redis
  */
-import type { WithDurations } from '../../base/duration.js';
+import type { WithDurations } from '../../base/arguments/duration.js';
 import { checkClient, libraryOf } from '../shared/clients.js';
 import type { KeyedStoreOptions } from '../shared/options.js';
 import { accessByFunction, type RedisCommand } from './command-function.js';

@@ -1,8 +1,8 @@
 /** Reads and breaks locks in Redis, for the command. It reads without scripts, which a read-only user may not run. */
 import { createHash } from 'node:crypto';
-import { clock } from '../../base/clock.js';
-import { reasonOf } from '../../base/errors.js';
-import { isPeriodLock } from '../../base/names.js';
+import { isPeriodLock } from '../../base/arguments/names.js';
+import { reasonOf } from '../../base/errors/errors.js';
+import { clock } from '../../base/time/clock.js';
 import {
   canBeLock,
   foreignKey,

@@ -5,7 +5,7 @@
  * its store alone. If the queue is empty, the release is published on the channel of the lock, which wakes every
  * process that watches the lock.
  */
-import { within } from '../../base/time-limit.js';
+import { within } from '../../base/time/time-limit.js';
 import { type Wake, Watchers } from '../shared/watchers.js';
 
 /** A connection for subscriptions only, usually a duplicate of the store's client. It is created unconnected. */

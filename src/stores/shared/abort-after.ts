@@ -1,5 +1,5 @@
 /** Ends requests that get no answer. Otherwise they would occupy the connections of the application's client. */
-import { TimeLimit } from '../../base/time-limit.js';
+import { TimeLimit } from '../../base/time/time-limit.js';
 
 /**
  * Calls `send` with a signal that aborts after `ms` milliseconds. The server may still carry out an aborted request.

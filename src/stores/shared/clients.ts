@@ -1,5 +1,5 @@
 /** Detects which library a client is from, so that a store can refuse the wrong one. */
-import { shown } from '../../base/shown.js';
+import { shown } from '../../base/errors/shown.js';
 
 /** The store for the clients of each library. */
 const stores = {

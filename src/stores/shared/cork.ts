@@ -1,5 +1,5 @@
 /** Sends the requests of the same tick in shared packets. */
-import { nextTick } from '../../base/next-tick.js';
+import { nextTick } from '../../base/time/next-tick.js';
 
 /** The members of a writable stream of Node.js that `corkForNow` uses. */
 export interface Corkable {

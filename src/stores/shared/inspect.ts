@@ -1,7 +1,8 @@
 /** How `dlock --status` and `dlock --break` reach a store. Only the command imports the files named `inspect.ts`. */
-import { clock } from '../../base/clock.js';
-import { brokenToken, isPeriodLock } from '../../base/names.js';
-import { within } from '../../base/time-limit.js';
+
+import { brokenToken, isPeriodLock } from '../../base/arguments/names.js';
+import { clock } from '../../base/time/clock.js';
+import { within } from '../../base/time/time-limit.js';
 import { readOwner } from './owner.js';
 import { sha256 } from './sha256.js';
 

@@ -1,9 +1,9 @@
 /** The options that all stores share, and the checks in the constructors. */
 
-import { checkOptions, readTime, requirements } from '../../base/arguments.js';
-import { longestTimer } from '../../base/clock.js';
-import { defaults } from '../../base/defaults.js';
-import type { WithDurations } from '../../base/duration.js';
+import { checkOptions, readTime, requirements } from '../../base/arguments/arguments.js';
+import { defaults } from '../../base/arguments/defaults.js';
+import type { WithDurations } from '../../base/arguments/duration.js';
+import { longestTimer } from '../../base/time/clock.js';
 
 export interface StoreOptions {
   /** Time to live of a lease that specifies none, in milliseconds. Default: 30 000, or the store's limit. */

@@ -1,5 +1,5 @@
 /** Checks the answers of servers. An unexpected answer is an error, never a grant. */
-import { shown } from '../../base/shown.js';
+import { shown } from '../../base/errors/shown.js';
 
 export function parseBoolean(value: unknown): boolean {
   if (typeof value === 'boolean') return value;

@@ -1,5 +1,5 @@
 /** Checks that Dlock calls the methods of a store, and not its user. */
-import type { Operation } from '../../base/errors.js';
+import type { Operation } from '../../base/errors/errors.js';
 
 /** What a user should call instead. */
 const instead: Record<Operation, string> = {

@@ -1,6 +1,6 @@
 /** The watchers of the locks in a store that receives notifications. */
 import { disposable } from '../../base/dispose.js';
-import { callBack } from '../../base/next-tick.js';
+import { callBack } from '../../base/time/next-tick.js';
 import type { News } from '../../store.js';
 
 export type Wake = (news?: News) => void;

@@ -2,7 +2,7 @@
  * When to ask a store that keeps a queue, but cannot notify this process: shortly before its turn, as estimated from
  * the last waits, and then every few milliseconds. All times are in milliseconds, by the monotonic clock.
  */
-import { clock } from '../../base/clock.js';
+import { clock } from '../../base/time/clock.js';
 
 const shortest = 3;
 /** The longest pause with up to two processes ahead in the queue. Further back, it grows with their number. */

@@ -2,9 +2,10 @@
  * When to ask for a lock that another library holds, such as redlock. Its release notifies nobody, so a process polls
  * although it watches the lock. All times are in milliseconds, by the monotonic clock.
  */
-import { clock } from '../../base/clock.js';
-import { foreignHolder } from '../../base/names.js';
-import { spread } from '../../base/pauses.js';
+
+import { foreignHolder } from '../../base/arguments/names.js';
+import { clock } from '../../base/time/clock.js';
+import { spread } from '../../base/time/pauses.js';
 import type { Refusal } from '../../lease/attempt.js';
 import type { LockStore } from '../../store.js';
 import type { PollingBackoff } from './polling-backoff.js';

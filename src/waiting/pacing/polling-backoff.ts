@@ -3,8 +3,8 @@
  * moment, and then polls less often than processes that have waited for longer. All times are in milliseconds, by the
  * monotonic clock.
  */
-import { clock } from '../../base/clock.js';
-import { spread } from '../../base/pauses.js';
+import { clock } from '../../base/time/clock.js';
+import { spread } from '../../base/time/pauses.js';
 import type { Refusal } from '../../lease/attempt.js';
 
 /** The shortest and longest pause between two polls. */

@@ -5,10 +5,10 @@
  * short, too (`foreign-polls.ts`).
  */
 
-import { clock } from '../../base/clock.js';
 import { disposerOf } from '../../base/dispose.js';
-import { growingPauses, spread } from '../../base/pauses.js';
-import { Sleep } from '../../base/sleep.js';
+import { clock } from '../../base/time/clock.js';
+import { growingPauses, spread } from '../../base/time/pauses.js';
+import { Sleep } from '../../base/time/sleep.js';
 import type { Refusal } from '../../lease/attempt.js';
 import type { Lock } from '../../requests/request.js';
 import type { News } from '../../store.js';

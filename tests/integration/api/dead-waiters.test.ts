@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { acquire, type LockStore } from 'dlock-js';
-import { within } from '../../../src/base/time-limit.js';
+import { within } from '../../../src/base/time/time-limit.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { everyStore, open, type StoreKind, stores } from '../../support/every-store.js';
 import { ended, nextMessage, startWorker } from '../../support/workers.js';

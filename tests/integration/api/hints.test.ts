@@ -30,7 +30,7 @@ import { GlideStore } from 'dlock-js/valkey-glide';
 import { Redis } from 'ioredis';
 import { MemcacheClient } from 'memcache-client';
 import { MongoClient } from 'mongodb';
-import * as ofLocks from '../../../src/base/guesses.js';
+import * as ofLocks from '../../../src/base/arguments/guesses.js';
 import * as ofJobs from '../../../src/schedule/guesses.js';
 import { openGlide } from '../../support/glide.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';

@@ -6,7 +6,7 @@ import { describe, test } from 'node:test';
 import { openStore } from 'dlock-js/open';
 import { schedule } from 'dlock-js/schedule';
 import { execa } from 'execa';
-import { doneToken, periodLock } from '../../../src/base/names.js';
+import { doneToken, periodLock } from '../../../src/base/arguments/names.js';
 import { historyLife, lastRecord } from '../../../src/schedule/format.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { cli, dlock, fileStore, fresh, root, statusOf } from '../../support/command.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { locked } from 'dlock-js';
 import { type OpenStoreOptions, openStore } from 'dlock-js/open';
-import { within } from '../../../src/base/time-limit.js';
+import { within } from '../../../src/base/time/time-limit.js';
 
 export const ran = /^ran$/;
 

@@ -165,7 +165,7 @@ describe('a missing server', () => {
   });
 
   it('is skipped and reported by npm test, but fails it in CI', async () => {
-    const suite = 'tests/support/suites.ts quick integration/stores/redis/store base/shown';
+    const suite = 'tests/support/suites.ts quick integration/stores/redis/store errors/shown';
     const npmTest = (required: string) =>
       execa(process.execPath, ['--import=tsx', ...suite.split(' ')], {
         env: {

@@ -1,5 +1,5 @@
 /** Judges each run when the script is over. Each exception here is one that the manual lists. */
-import { doneToken, periodLock } from '../../../src/base/names.js';
+import { doneToken, periodLock } from '../../../src/base/arguments/names.js';
 import { must } from '../invariants.js';
 import type { SimulatedServer } from '../server.js';
 import {

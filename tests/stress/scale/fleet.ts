@@ -4,7 +4,7 @@
  * are counted.
  */
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
-import { type Clock, useClock } from '../../../src/base/clock.js';
+import { type Clock, useClock } from '../../../src/base/time/clock.js';
 import type { Attempt, LockStore, News } from '../../../src/store.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { type ScheduledEvent, World } from '../../simulation/world.js';

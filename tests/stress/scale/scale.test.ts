@@ -1,7 +1,7 @@
 /** Compares the number of requests that the core makes with the formulas of model.ts. */
 import assert from 'node:assert/strict';
 import { afterEach, describe, test } from 'node:test';
-import { useClock } from '../../../src/base/clock.js';
+import { useClock } from '../../../src/base/time/clock.js';
 import { idle, loop } from './fleet.js';
 import { idleInQueue, idlePolling, requestsASection } from './model.js';
 

@@ -4,7 +4,7 @@ import { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { acquire, type Lease, settled, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
-import { clock, useClock } from '../../../src/base/clock.js';
+import { clock, useClock } from '../../../src/base/time/clock.js';
 import { collectGarbage } from '../../support/gc.js';
 
 const sockets: WeakRef<Socket>[] = [];

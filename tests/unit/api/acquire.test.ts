@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
-import { StoreError } from '../../../src/base/errors.js';
+import { StoreError } from '../../../src/base/errors/errors.js';
 import type { Attempt } from '../../../src/store.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';
 import { cut, deferred, never, ScriptedStore } from '../../support/scripted-store.js';

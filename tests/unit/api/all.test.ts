@@ -7,8 +7,12 @@ import { tryAcquire } from '../../../src/api/acquire.js';
 import { acquireAll, tryAcquireAll } from '../../../src/api/all/index.js';
 import type { Leases } from '../../../src/api/all/leases.js';
 import { settled as backgroundSettled } from '../../../src/api/settled.js';
-import { pause } from '../../../src/base/clock.js';
-import { AcquireTimeoutError, LeaseLostError, StoreError } from '../../../src/base/errors.js';
+import {
+  AcquireTimeoutError,
+  LeaseLostError,
+  StoreError,
+} from '../../../src/base/errors/errors.js';
+import { pause } from '../../../src/base/time/clock.js';
 import type { LockStore } from '../../../src/store.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { altered, thief } from '../../../src/testing/fixture.js';

@@ -7,7 +7,7 @@ import { acquireAll } from '../../../src/api/all/index.js';
 import { lead } from '../../../src/api/lead.js';
 import { locked } from '../../../src/api/locked.js';
 import { once } from '../../../src/api/once.js';
-import { lockNamed, partsOf, periodLock } from '../../../src/base/names.js';
+import { lockNamed, partsOf, periodLock } from '../../../src/base/arguments/names.js';
 import type { Lease } from '../../../src/lease/lease.js';
 import { ScriptedStore } from '../../support/scripted-store.js';
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { beforeEach, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lead } from '../../../src/api/lead.js';
-import { LeaseLostError, StoreError } from '../../../src/base/errors.js';
+import { LeaseLostError, StoreError } from '../../../src/base/errors/errors.js';
 import type { Lease } from '../../../src/lease/lease.js';
 import type { LeadOptions } from '../../../src/lease/options.js';
 import type { Attempt } from '../../../src/store.js';

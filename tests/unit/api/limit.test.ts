@@ -5,7 +5,7 @@ import { beforeEach, describe, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
 import { adopt } from '../../../src/api/adopt.js';
 import { once } from '../../../src/api/once.js';
-import { AcquireTimeoutError, StoreError } from '../../../src/base/errors.js';
+import { AcquireTimeoutError, StoreError } from '../../../src/base/errors/errors.js';
 import type { DlockEvents } from '../../../src/base/events.js';
 import type { LockStore } from '../../../src/store.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';

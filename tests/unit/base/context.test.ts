@@ -6,7 +6,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { describe, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
 import { locked } from '../../../src/api/locked.js';
-import { pause, useClock } from '../../../src/base/clock.js';
+import { pause, useClock } from '../../../src/base/time/clock.js';
 import type { LockStore } from '../../../src/store.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { altered, eventually } from '../../../src/testing/fixture.js';

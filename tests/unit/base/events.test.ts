@@ -7,7 +7,7 @@ import { acquire, tryAcquire } from '../../../src/api/acquire.js';
 import { adopt } from '../../../src/api/adopt.js';
 import { tryAcquireAll } from '../../../src/api/all/index.js';
 import { once } from '../../../src/api/once.js';
-import { AcquireTimeoutError, StoreError } from '../../../src/base/errors.js';
+import { AcquireTimeoutError, StoreError } from '../../../src/base/errors/errors.js';
 import { type DlockEvents, publish, subscribe } from '../../../src/base/events.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';

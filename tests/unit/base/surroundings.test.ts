@@ -162,7 +162,7 @@ test('a lease works with timers that are numbers, as in a browser', async () => 
 test('an overdue timer is never set with a negative delay, about which Node.js 24 warns', async () => {
   const entry = await bundle(
     `
-    import { Alarm } from './src/base/alarm.ts';
+    import { Alarm } from './src/base/time/alarm.ts';
     new Alarm(() => console.log('rang'), 'awaited').set(0);
   `,
     'overdue.cjs',

@@ -1,7 +1,7 @@
 /** Which errors of a store `--wait` waits out, and for how long. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { StoreRetry } from '../../../src/cli/store-retry.js';
 import { isTransient } from '../../../src/cli/transient-errors.js';
 import { unlessAborted } from '../../../src/cli/unless-aborted.js';

@@ -1,7 +1,7 @@
 /** `--wait` goes on after each error by which one of Dlock's own stores says that it is busy. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { StoreRetry } from '../../../src/cli/store-retry.js';
 import { isTransient } from '../../../src/cli/transient-errors.js';
 import { tryAcquire } from '../../../src/index.js';

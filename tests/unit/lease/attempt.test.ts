@@ -1,7 +1,7 @@
 /** The release of attempts whose caller has left. `api/all-together.test.ts` has the cases of `acquireAll`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { LockAttempt } from '../../../src/lease/attempt.js';
 import { HeldLease } from '../../../src/lease/lease.js';
 import { leaseOptions, resolveOptions } from '../../../src/lease/options.js';

@@ -1,7 +1,7 @@
 /** Handing a lease over to another process, and releasing a lease while a renewal is in flight. */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import {
   acquire,
   acquireAll,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { LockStore } from 'dlock-js';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import type { ClientContext, Probe } from '../../../src/open/backend.js';
 import { ManagedStore } from '../../../src/open/managed-store.js';
 import { useFakeClock } from '../../support/fake-clock.js';

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
-import { shown } from '../../../src/base/shown.js';
+import { shown } from '../../../src/base/errors/shown.js';
 import { redactError } from '../../../src/open/redact.js';
 import { targetsOf } from '../../../src/open/store-url.js';
 import { rememberWarnings } from '../../support/warnings.js';

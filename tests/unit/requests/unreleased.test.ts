@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { beforeEach, describe, test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
-import { periodLock } from '../../../src/base/names.js';
+import { periodLock } from '../../../src/base/arguments/names.js';
+import { pause } from '../../../src/base/time/clock.js';
 import {
   AcquireTimeoutError,
   acquire,

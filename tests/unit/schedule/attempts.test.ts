@@ -1,8 +1,8 @@
 /** Runs that are interrupted or fail: resuming them, counting their attempts, and stopping a job. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
-import { isPeriodLock } from '../../../src/base/names.js';
+import { isPeriodLock } from '../../../src/base/arguments/names.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { acquire, tryAcquire } from '../../../src/index.js';
 import { cut } from '../../support/scripted-store.js';
 import {

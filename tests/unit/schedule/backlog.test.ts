@@ -1,7 +1,7 @@
 /** Hundreds of schedules of one process that are due at once, on a store that is 10 ms away. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import type { LockStore } from '../../../src/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';

@@ -1,7 +1,7 @@
 /** `job.run`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { acquire } from '../../../src/index.js';
 import {
   attempts,

@@ -1,7 +1,7 @@
 /** Servers with a schedule, on the test clock. They share a store that can fail, and forget everything. */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach } from 'node:test';
-import { sleepUnlessAborted } from '../../../src/base/sleep.js';
+import { sleepUnlessAborted } from '../../../src/base/time/sleep.js';
 import { type Lease, type LockStore, subscribe } from '../../../src/index.js';
 import { type ScheduledRun, type ScheduleOptions, schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';

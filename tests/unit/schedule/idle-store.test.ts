@@ -1,7 +1,7 @@
 /** The login of an idle store neither fails a short wait nor delays a job. A late grant would cost the job a whole ttl. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { acquireAll, type LockStore, locked } from '../../../src/index.js';
 import { permanent } from '../../../src/open/backend.js';
 import { ManagedStore } from '../../../src/open/managed-store.js';

@@ -1,8 +1,8 @@
 /** Each report of a schedule is true, and comes in time. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
-import { periodLock } from '../../../src/base/names.js';
+import { periodLock } from '../../../src/base/arguments/names.js';
+import { pause } from '../../../src/base/time/clock.js';
 import type { LockStore } from '../../../src/index.js';
 import { openStore } from '../../../src/open/index.js';
 import { historyLife, lastRecord } from '../../../src/schedule/format.js';

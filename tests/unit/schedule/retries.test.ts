@@ -1,7 +1,7 @@
 /** When a failed run is retried, and by which server, while servers come, go and reload. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { sleepUnlessAborted } from '../../../src/base/sleep.js';
+import { sleepUnlessAborted } from '../../../src/base/time/sleep.js';
 import type { LockStore } from '../../../src/index.js';
 import { lastRecord } from '../../../src/schedule/format.js';
 import {

@@ -1,7 +1,7 @@
 /** What the servers of a schedule do when a run is due. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { acquire, once } from '../../../src/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { cut } from '../../support/scripted-store.js';

@@ -1,7 +1,7 @@
 /** The warnings about a failure, a stop that does not end, and a job that is scheduled twice. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { tryAcquire } from '../../../src/index.js';
 import { type Job, schedule } from '../../../src/schedule/index.js';
 import { clock, failing, hanging, hour, minute, server, shared, until, warnings } from './fleet.js';

@@ -1,7 +1,7 @@
 /** The bursts through a pool grow while readers fall behind, unless the pool is full. */
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { type LockStore, locked } from '../../../src/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { QuorumStore } from '../../../src/stores/quorum/index.js';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
-import { pause } from '../../../src/base/clock.js';
-import { StoreError } from '../../../src/base/errors.js';
+import { StoreError } from '../../../src/base/errors/errors.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { answeredAfter, DistantStore } from '../../support/distant-store.js';
 import { useFakeClock } from '../../support/fake-clock.js';

@@ -5,8 +5,9 @@
  *
  * Exclusion does not depend on any of this: batches that overlap are like those of two processes.
  */
-import { clock } from '../../../base/clock.js';
+
 import { outsideCallers } from '../../../base/context.js';
+import { clock } from '../../../base/time/clock.js';
 
 /** A batch counts as stalled after twice the time that the last one took, within these bounds in milliseconds. */
 const shortestStall = 250;

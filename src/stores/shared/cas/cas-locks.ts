@@ -3,7 +3,7 @@
  * whole state of a lock, lets {@link QueuedLock} apply a batch of operations, and writes the result by
  * compare-and-swap. If another process has changed the lock since, the operations start over.
  */
-import { clock, pause } from '../../../base/clock.js';
+import { clock, pause } from '../../../base/time/clock.js';
 import type { Attempt, LeaseOwner } from '../../../store.js';
 import { BusyError } from '../busy.js';
 import { ownerRecord } from '../owner.js';

@@ -1,5 +1,5 @@
 /** What a pool needs from one connection to a server, and when a connection must be asked whether it still works. */
-import { longestTimer } from '../../../base/clock.js';
+import { longestTimer } from '../../../base/time/clock.js';
 
 /** A connection, from before it is opened until it is destroyed. It must not keep the process alive. */
 export interface PooledConnection {

@@ -1,6 +1,6 @@
 /** One connection of a pool, and its state. `Pool` decides when it is opened, used and closed. */
-import { clock, now } from '../../../base/clock.js';
-import { within } from '../../../base/time-limit.js';
+import { clock, now } from '../../../base/time/clock.js';
+import { within } from '../../../base/time/time-limit.js';
 import { longestSilence, type PooledConnection } from './connection.js';
 
 /** `opening` lasts until the first ping is answered, and `pinging` until a later one is. */

@@ -1,6 +1,6 @@
 /** Remembers that a server has refused a new connection, and says when a pool may try again. */
-import { clock } from '../../../base/clock.js';
-import { growingPauses } from '../../../base/pauses.js';
+import { clock } from '../../../base/time/clock.js';
+import { growingPauses } from '../../../base/time/pauses.js';
 
 /** The pauses of a pool that has no connection, in milliseconds. */
 const newPauses = () => growingPauses(50, 600);

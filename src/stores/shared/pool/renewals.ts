@@ -1,5 +1,5 @@
 /** How long a store may wait for silent connections, while a lease needs an answer. Times are in milliseconds. */
-import { clock } from '../../../base/clock.js';
+import { clock } from '../../../base/time/clock.js';
 import type { PooledConnection } from './connection.js';
 import type { Member } from './member.js';
 

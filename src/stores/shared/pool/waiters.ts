@@ -1,7 +1,7 @@
 /** The requests that wait for a connection of a pool, in the order in which they came. */
 import { onAbort } from '../../../base/abort.js';
-import { clock, type TimerKind } from '../../../base/clock.js';
-import { TimeLimit } from '../../../base/time-limit.js';
+import { clock, type TimerKind } from '../../../base/time/clock.js';
+import { TimeLimit } from '../../../base/time/time-limit.js';
 
 interface Wait {
   /** For how many milliseconds the request may wait for a connection. */

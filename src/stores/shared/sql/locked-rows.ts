@@ -3,8 +3,8 @@
  * in the server occupies a connection, which other locks need. So the server gives up early, and the statement is
  * repeated here, with pauses, until the store's `timeout`.
  */
-import { clock, pause } from '../../../base/clock.js';
-import { growingPauses } from '../../../base/pauses.js';
+import { clock, pause } from '../../../base/time/clock.js';
+import { growingPauses } from '../../../base/time/pauses.js';
 import { runExclusive } from '../keyed-mutex.js';
 import { Stalls } from './stalls.js';
 

@@ -1,5 +1,5 @@
 /** Reads the rows from the result of a query, in the form of any client. */
-import { shown } from '../../../base/shown.js';
+import { shown } from '../../../base/errors/shown.js';
 
 /**
  * The result is an array of rows, an object with `rows` (`pg`, Kysely), or an array of the rows and the fields

@@ -1,5 +1,5 @@
 /** The argument of `schema()` of the SQL stores. */
-import { checkOptions, requirements } from '../../../base/arguments.js';
+import { checkOptions, requirements } from '../../../base/arguments/arguments.js';
 
 /** Options of `schema()`. */
 export interface SchemaOptions {

@@ -2,7 +2,7 @@
  * Notices statements that get no answer. A stalled server also keeps rows locked and pools busy, and an error message
  * should then blame neither.
  */
-import { clock } from '../../../base/clock.js';
+import { clock } from '../../../base/time/clock.js';
 
 export class Stalls {
   readonly #overdueAfter: number;

@@ -2,7 +2,7 @@
  * The warning for a connection that is in a transaction of the application. The store does not refuse such a
  * connection, since applications wrap their tests in a transaction.
  */
-import { warn } from '../../../base/warnings.js';
+import { warn } from '../../../base/errors/warnings.js';
 
 /** Returns a function that warns at its first call. */
 export function uncommittedWarning(store: string, remedy: string): () => void {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, afterEach, beforeEach, mock, test } from 'node:test';
 import { EtcdStore } from 'dlock-js/etcd';
-import { brokenToken } from '../../../../src/base/names.js';
+import { brokenToken } from '../../../../src/base/arguments/names.js';
 import type { Json } from '../../../../src/stores/etcd/answers.js';
 import { Gateway } from '../../../../src/stores/etcd/gateway.js';
 import { inspectEtcd } from '../../../../src/stores/etcd/inspect.js';

@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FileStore } from 'dlock-js/file';
-import { type Clock, clock, useClock } from '../../../../src/base/clock.js';
+import { type Clock, clock, useClock } from '../../../../src/base/time/clock.js';
 import { sweep } from '../../../../src/stores/file/sweep.js';
 import { day, withWallClock } from '../../../support/wall-clock.js';
 import { ended, startWorker } from '../../../support/workers.js';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { FileStore } from 'dlock-js/file';
-import { useClock } from '../../../../src/base/clock.js';
+import { useClock } from '../../../../src/base/time/clock.js';
 import { newAsideName } from '../../../../src/stores/file/state.js';
 import { sweep } from '../../../../src/stores/file/sweep.js';
 import { eventually } from '../../../../src/testing/fixture.js';

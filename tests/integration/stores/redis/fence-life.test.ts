@@ -4,7 +4,7 @@ import { after, test } from 'node:test';
 import { once } from 'dlock-js';
 import { RedisStore } from 'dlock-js/redis';
 import { createClient } from 'redis';
-import { useClock } from '../../../../src/base/clock.js';
+import { useClock } from '../../../../src/base/time/clock.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 import { documentedRights } from '../../../support/rights.js';
 import { startRedis } from '../../../support/servers.js';

@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { type LockStore, locked, settled, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
-import { clock, useClock } from '../../../../src/base/clock.js';
+import { clock, useClock } from '../../../../src/base/time/clock.js';
 import { sweep } from '../../../../src/stores/file/sweep.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 import {

@@ -5,7 +5,7 @@ import { acquire, type LockStore, once, type Query, settled, tryAcquire } from '
 import { MysqlStore } from 'dlock-js/mysql';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Pool } from 'pg';
-import { periodLock } from '../../../../src/base/names.js';
+import { periodLock } from '../../../../src/base/arguments/names.js';
 import { LockRequest } from '../../../../src/requests/request.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { openDatabase } from '../../../support/mysql.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { acquire } from '../../../../src/api/acquire.js';
-import { LeaseLostError } from '../../../../src/base/errors.js';
+import { LeaseLostError } from '../../../../src/base/errors/errors.js';
 import { guard } from '../../../../src/cli/process/guard.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
 import { ScriptedStore } from '../../../support/scripted-store.js';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { MemcacheClient } from 'memcache-client';
 import { tryAcquire } from '../../../../src/api/acquire.js';
-import { StoreError } from '../../../../src/base/errors.js';
+import { StoreError } from '../../../../src/base/errors/errors.js';
 import { MemcacheStore } from '../../../../src/stores/memcache/index.js';
 
 type Server = ConstructorParameters<typeof MemcacheClient>[0]['server'];

@@ -1,5 +1,5 @@
 /** Members of a quorum that hold a lock, fail, answer late or never answer, on the fake clock. */
-import { pause } from '../../../../src/base/clock.js';
+import { pause } from '../../../../src/base/time/clock.js';
 import type { LockStore } from '../../../../src/store.js';
 import { MemoryStore } from '../../../../src/stores/memory/index.js';
 import { altered } from '../../../../src/testing/fixture.js';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { tryAcquire } from '../../../../src/api/acquire.js';
-import { pause } from '../../../../src/base/clock.js';
-import { StoreError } from '../../../../src/base/errors.js';
+import { StoreError } from '../../../../src/base/errors/errors.js';
+import { pause } from '../../../../src/base/time/clock.js';
 import type { LockStore } from '../../../../src/store.js';
 import { MemoryStore } from '../../../../src/stores/memory/index.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';

@@ -1,7 +1,7 @@
 /** How a GlideStore uses its client, without a server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../../src/base/clock.js';
+import { pause } from '../../../../src/base/time/clock.js';
 import { GlideStore } from '../../../../src/stores/redis/glide.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { createClient } from 'redis';
-import { pause, useClock } from '../../../../src/base/clock.js';
+import { pause, useClock } from '../../../../src/base/time/clock.js';
 import { accessByFunction } from '../../../../src/stores/redis/command-function.js';
 import { RedisStore } from '../../../../src/stores/redis/index.js';
 import { tryScript } from '../../../../src/stores/redis/scripts.js';

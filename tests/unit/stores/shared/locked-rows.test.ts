@@ -1,7 +1,7 @@
 /** Statements that meet a locked row are repeated, one at a time. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../../src/base/clock.js';
+import { pause } from '../../../../src/base/time/clock.js';
 import { MysqlStore } from '../../../../src/stores/mysql/index.js';
 import { PostgresStore } from '../../../../src/stores/postgres/index.js';
 import { LockedRows } from '../../../../src/stores/shared/sql/locked-rows.js';

@@ -1,7 +1,7 @@
 /** When a pool opens, pings and closes its connections. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pause } from '../../../../src/base/clock.js';
+import { pause } from '../../../../src/base/time/clock.js';
 import type { PooledConnection, Verdict } from '../../../../src/stores/shared/pool/connection.js';
 import { Pool } from '../../../../src/stores/shared/pool/index.js';
 import { generousSizes, sqlSizes } from '../../../../src/stores/shared/pool/settings.js';

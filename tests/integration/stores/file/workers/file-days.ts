@@ -8,7 +8,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { FileStore } from 'dlock-js/file';
-import { clock, useClock } from '../../../../../src/base/clock.js';
+import { clock, useClock } from '../../../../../src/base/time/clock.js';
 import { sweep } from '../../../../../src/stores/file/sweep.js';
 import { day } from '../../../../support/wall-clock.js';
 

@@ -1,13 +1,13 @@
 /** Times as text. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { durationWarning, parseDuration } from '../../../src/base/duration.js';
-import { readArguments, type Settings } from '../../../src/cli/arguments.js';
-import { acquire, once, settled } from '../../../src/index.js';
-import { resolveOptions } from '../../../src/lease/options.js';
-import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { useFakeClock } from '../../support/fake-clock.js';
-import { rememberWarnings } from '../../support/warnings.js';
+import { durationWarning, parseDuration } from '../../../../src/base/arguments/duration.js';
+import { readArguments, type Settings } from '../../../../src/cli/arguments.js';
+import { acquire, once, settled } from '../../../../src/index.js';
+import { resolveOptions } from '../../../../src/lease/options.js';
+import { MemoryStore } from '../../../../src/stores/memory/index.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
+import { rememberWarnings } from '../../../support/warnings.js';
 
 const clock = useFakeClock();
 const warnings = rememberWarnings();

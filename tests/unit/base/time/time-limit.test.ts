@@ -1,9 +1,9 @@
 /** Time limits around a promise, and growing pauses. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { growingPauses } from '../../../src/base/pauses.js';
-import { within } from '../../../src/base/time-limit.js';
-import { useFakeClock } from '../../support/fake-clock.js';
+import { growingPauses } from '../../../../src/base/time/pauses.js';
+import { within } from '../../../../src/base/time/time-limit.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
 
 const clock = useFakeClock();
 

@@ -1,9 +1,9 @@
 /** The clock of the library, and its alarms. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Alarm } from '../../../src/base/alarm.js';
-import { now } from '../../../src/base/clock.js';
-import { useFakeClock } from '../../support/fake-clock.js';
+import { Alarm } from '../../../../src/base/time/alarm.js';
+import { now } from '../../../../src/base/time/clock.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
 
 const clock = useFakeClock();
 

@@ -1,8 +1,8 @@
 /** The stack of a `StoreError` or a `LeaseLostError` names the function of the application that has awaited the call. */
 import assert from 'node:assert/strict';
 import { after, beforeEach, type TestContext, test } from 'node:test';
-import { pause } from '../../../src/base/clock.js';
-import { doneToken } from '../../../src/base/names.js';
+import { doneToken } from '../../../../src/base/arguments/names.js';
+import { pause } from '../../../../src/base/time/clock.js';
 import {
   acquire,
   acquireAll,
@@ -17,11 +17,11 @@ import {
   subscribe,
   tryAcquire,
   tryAcquireAll,
-} from '../../../src/index.js';
-import { schedule } from '../../../src/schedule/index.js';
-import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { useFakeClock } from '../../support/fake-clock.js';
-import { never } from '../../support/scripted-store.js';
+} from '../../../../src/index.js';
+import { schedule } from '../../../../src/schedule/index.js';
+import { MemoryStore } from '../../../../src/stores/memory/index.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
+import { never } from '../../../support/scripted-store.js';
 
 type Call = () => Promise<unknown>;
 

@@ -1,6 +1,7 @@
 /** Notices the usual mistakes in naming a period of `once`, which would otherwise skip or repeat runs in silence. */
+
+import { shown } from '../errors/shown.js';
 import { parseDuration } from './duration.js';
-import { shown } from './shown.js';
 
 const frequency = /^@?(hourly|daily|nightly|midnight|weekly|monthly|yearly|annually)$|^@?every\s/i;
 /** Five to seven fields, of which the first two have no letters. */

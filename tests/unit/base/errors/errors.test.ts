@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
+import { lockNamed } from '../../../../src/base/arguments/names.js';
 import {
   AcquireTimeoutError,
   causesOf,
@@ -9,9 +10,8 @@ import {
   LeaseLostError,
   reasonOf,
   StoreError,
-} from '../../../src/base/errors.js';
-import { lockNamed } from '../../../src/base/names.js';
-import { compile } from '../../support/workers.js';
+} from '../../../../src/base/errors/errors.js';
+import { compile } from '../../../support/workers.js';
 
 /** The arguments of each error class. */
 const about = { lock: 'import', operation: 'acquire' } as const;
@@ -47,8 +47,8 @@ test('each error has the full name of the lock, and a StoreError also the operat
 });
 
 test('errors of another copy of the package are instances of the same classes', async () => {
-  const copy = compile(new URL('../../../src/base/errors.ts', import.meta.url));
-  const second: typeof import('../../../src/base/errors.js') = await import(copy);
+  const copy = compile(new URL('../../../../src/base/errors/errors.ts', import.meta.url));
+  const second: typeof import('../../../../src/base/errors/errors.js') = await import(copy);
   assert.notEqual(second.StoreError, StoreError);
   assert.ok(new second.StoreError('x', about) instanceof StoreError);
   assert.ok(new second.StoreError('x', about) instanceof DlockError);

@@ -1,5 +1,5 @@
 /** The names of locks that callers may choose, how messages show them, and the names and tokens that Dlock reserves. */
-import { shown } from './shown.js';
+import { shown } from '../errors/shown.js';
 
 /**
  * Names that begin with NUL are reserved for Dlock. The name of a period begins with two: in Redis, the key of a fence

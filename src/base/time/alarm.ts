@@ -1,6 +1,7 @@
 /** A timer that can be set again, either for a `Moment` of `now()` or for a number of milliseconds. */
+
+import { Context } from '../context.js';
 import { clock, epoch, type Moment, now, type TimerKind } from './clock.js';
-import { Context } from './context.js';
 import { callBack } from './next-tick.js';
 
 /**

@@ -1,5 +1,5 @@
 /** A pause that can be cut short. */
-import { onAbort } from './abort.js';
+import { onAbort } from '../abort.js';
 import { clock, type TimerKind } from './clock.js';
 
 export class Sleep {

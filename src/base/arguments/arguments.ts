@@ -1,8 +1,9 @@
 /** Checks arguments. A TypeError or RangeError says what was expected, and what was received. */
+
+import { shown } from '../errors/shown.js';
+import { warnOnce } from '../errors/warnings.js';
 import { type Duration, durationWarning, parseDuration } from './duration.js';
 import { type Adviser, hintFor } from './guesses.js';
-import { shown } from './shown.js';
-import { warnOnce } from './warnings.js';
 
 type Must = (
   Failure: ErrorConstructor,

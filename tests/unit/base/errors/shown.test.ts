@@ -1,10 +1,10 @@
 /** How messages show the values that callers pass. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { tryAcquire } from '../../../src/api/acquire.js';
-import { shown } from '../../../src/base/shown.js';
-import { QuorumStore } from '../../../src/stores/quorum/index.js';
-import { RedisStore } from '../../../src/stores/redis/index.js';
+import { tryAcquire } from '../../../../src/api/acquire.js';
+import { shown } from '../../../../src/base/errors/shown.js';
+import { QuorumStore } from '../../../../src/stores/quorum/index.js';
+import { RedisStore } from '../../../../src/stores/redis/index.js';
 
 test('a URL that is passed instead of a client or a store is shown without its password', async () => {
   for (const password of ['secret', 'se/cr@t', 'secret'.repeat(20)]) {

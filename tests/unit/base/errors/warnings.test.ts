@@ -2,13 +2,20 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
-import { pause } from '../../../src/base/clock.js';
-import { warn } from '../../../src/base/warnings.js';
-import { acquire, LeaseLostError, type LockStore, lead, locked, once } from '../../../src/index.js';
-import { schedule } from '../../../src/schedule/index.js';
-import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { useFakeClock } from '../../support/fake-clock.js';
-import { rememberWarnings } from '../../support/warnings.js';
+import { warn } from '../../../../src/base/errors/warnings.js';
+import { pause } from '../../../../src/base/time/clock.js';
+import {
+  acquire,
+  LeaseLostError,
+  type LockStore,
+  lead,
+  locked,
+  once,
+} from '../../../../src/index.js';
+import { schedule } from '../../../../src/schedule/index.js';
+import { MemoryStore } from '../../../../src/stores/memory/index.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
+import { rememberWarnings } from '../../../support/warnings.js';
 
 const clock = useFakeClock();
 process.removeAllListeners('warning');

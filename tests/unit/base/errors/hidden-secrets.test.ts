@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
-import { AcquireTimeoutError } from '../../../src/base/errors.js';
-import { textWithoutSecrets, withoutSecrets } from '../../../src/base/hidden-secrets.js';
-import { acquire, tryAcquire } from '../../../src/index.js';
-import { QuorumStore } from '../../../src/stores/quorum/index.js';
+import { AcquireTimeoutError } from '../../../../src/base/errors/errors.js';
+import { textWithoutSecrets, withoutSecrets } from '../../../../src/base/errors/hidden-secrets.js';
+import { acquire, tryAcquire } from '../../../../src/index.js';
+import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 
 const token = '0123456789abcdef0123456789abcdef';
 const short = '01234567...';

@@ -2,8 +2,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { checkName, partsOf, periodLock, periodsOf, recordLock } from '../../../src/base/names.js';
-import { anyText, checkCases, optional } from '../../support/properties.js';
+import {
+  checkName,
+  partsOf,
+  periodLock,
+  periodsOf,
+  recordLock,
+} from '../../../../src/base/arguments/names.js';
+import { anyText, checkCases, optional } from '../../../support/properties.js';
 
 test('the name of a period is read back, unless it was cut, and no caller can take it as a lock', () => {
   const cases = fc.tuple(anyText, anyText, optional(fc.nat()));

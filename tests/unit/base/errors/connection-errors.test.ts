@@ -1,7 +1,7 @@
 /** A refused login comes first in a message. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { refusedLoginFirst } from '../../../src/base/connection-errors.js';
+import { refusedLoginFirst } from '../../../../src/base/errors/connection-errors.js';
 
 const silence = 'no answer within 500 ms; the client is not connected';
 const after = (error: string) => `${silence}; the last connection error was: ${error}`;

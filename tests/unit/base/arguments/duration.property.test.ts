@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { parseDuration } from '../../../src/base/duration.js';
-import { checkCases, textOf } from '../../support/properties.js';
+import { parseDuration } from '../../../../src/base/arguments/duration.js';
+import { checkCases, textOf } from '../../../support/properties.js';
 
 const day = 24 * 60 * 60 * 1_000;
 const units: [spellings: string, ms: number][] = [

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { periodWarning } from '../../../src/base/periods.js';
-import { checkCases, optional } from '../../support/properties.js';
+import { periodWarning } from '../../../../src/base/arguments/periods.js';
+import { checkCases, optional } from '../../../support/properties.js';
 
 const shares = { warned: 0.12, silent: 0.25 };
 const times = fc

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { readArguments } from '../../../src/cli/arguments.js';
-import { acquire, acquireAll, tryAcquire } from '../../../src/index.js';
-import { schedule } from '../../../src/schedule/index.js';
-import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { RedisStore } from '../../../src/stores/redis/index.js';
+import { readArguments } from '../../../../src/cli/arguments.js';
+import { acquire, acquireAll, tryAcquire } from '../../../../src/index.js';
+import { schedule } from '../../../../src/schedule/index.js';
+import { MemoryStore } from '../../../../src/stores/memory/index.js';
+import { RedisStore } from '../../../../src/stores/redis/index.js';
 
 const store = new MemoryStore();
 const guessed = (option: string): object => ({ [option]: 3 });
@@ -161,7 +161,7 @@ test('release does not refer to another function', async () => {
 });
 
 test('each option of another library in docs/migrating.md gets a hint', async () => {
-  const page = readFileSync(new URL('../../../docs/migrating.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../../docs/migrating.md', import.meta.url), 'utf8');
   const notOptions = ['disposer', 'isAcquired', 'error', 'clientError', 'lockSync', 'flock'];
   const optionsIn = (text: string) =>
     // All columns but the last, which is that of Dlock.
