@@ -29,7 +29,7 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll keeps the locks behind a refusal',
     file: 'waiting/pending-grant.ts',
-    text: "if (await this.runInAsyncScope(() => lease.release())) this.end('settled');",
+    text: "if (await this.runInAsyncScope(() => lease.release())) this.#end('settled');",
     replacement: '',
   },
   {

@@ -75,7 +75,7 @@ export class JointTries {
   /** The try of that lock, if it was given up and may still hold the lock. */
   inDoubt(name: string): LockAttempt | undefined {
     const { attempt, grant } = this.#tries.get(name) ?? {};
-    return grant?.state === 'inDoubt' ? attempt : undefined;
+    return grant?.mayHoldLock ? attempt : undefined;
   }
 
   #try(name: string, start: Moment): Try {
