@@ -11,14 +11,14 @@ export const serverMutants: readonly Mutant[] = [
   {
     name: 'a record of a finished period with little time left is taken for a running body',
     file: 'api/once.ts',
-    text: 'isRecordedFor(life, done, lease);',
-    replacement: 'isRecordedFor(life, done, lease).then(() => false);',
+    text: 'probeShortMark(life, done, lease);',
+    replacement: 'probeShortMark(life, done, lease).then(() => false);',
   },
   {
     name: 'a record of a finished period expires with the lease of its body',
     file: 'api/once.ts',
-    text: 'isRecorded(done, Math.max(life, done.ttl))',
-    replacement: 'isRecorded(done, life)',
+    text: 'extendMark(done, Math.max(life, done.ttl))',
+    replacement: 'extendMark(done, life)',
   },
   {
     name: 'the body of `once` begins although the lock was lost in the wait for the period',
