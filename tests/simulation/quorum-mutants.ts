@@ -67,7 +67,7 @@ export const quorumMutants: readonly Mutant[] = [
     file: 'stores/quorum/index.ts',
     text: 'if (!verdict(poll)) return false;',
     replacement:
-      'if (poll.isLost) { for (const { member } of asked) void member.renew(name, token, end); return false; }',
+      'if (poll.isLost) { for (const { member } of asked) void member.regainVote(name, token, end); return false; }',
   },
   {
     name: 'a member is forgotten although it may have granted a vote',
@@ -90,7 +90,7 @@ export const quorumMutants: readonly Mutant[] = [
   {
     name: 'a vote is requested while the previous one is being released',
     file: 'stores/quorum/member.ts',
-    text: "if (vote.givenBack) throw new BusyError('it has yet to give back what it granted before');",
+    text: "if (vote.givingBack) throw new BusyError('it has yet to give back what it granted before');",
     replacement: '',
   },
   {

@@ -1,4 +1,10 @@
-/** One store of a quorum: limits the time of its answers, and releases locks that it holds although no lease does. */
+/**
+ * One store of a quorum: limits the time of its answers, and releases the votes that failed or late requests leave in
+ * that store.
+ *
+ * A token may ask for a lock several times, and a release removes whatever its token holds when it arrives. So a token
+ * gets no new vote while an earlier release may still arrive: the quorum would count a vote that is about to vanish.
+ */
 
 import { defaults } from '../../base/arguments/defaults.js';
 import { giveBack } from '../../base/give-back.js';
@@ -30,7 +36,7 @@ export class Member {
    */
   async acquire(request: VoteRequest, timeLimit: number): Promise<Attempt> {
     const vote = this.#votes.findOrAdd(request);
-    if (vote.givenBack) throw new BusyError('it has yet to give back what it granted before');
+    if (vote.givingBack) throw new BusyError('it has yet to give back what it granted before');
     vote.isAbandoned = false;
     return this.#within(timeLimit, this.#acquire(vote, request.ttl));
   }
@@ -47,7 +53,7 @@ export class Member {
     const expectedEnd = clock.monotonic() + timeout;
     await vote.acquires.over();
     const isLeftOver = vote.isAbandoned && vote === this.#votes.find(name, token);
-    if (isLeftOver && vote.acquires.end > expectedEnd) vote.givenBack ??= this.#giveBack(vote);
+    if (isLeftOver && vote.acquires.end > expectedEnd) vote.givingBack ??= this.#giveBack(vote);
   }
 
   /**
@@ -66,35 +72,36 @@ export class Member {
   }
 
   /**
-   * Acquires the lock again for a lease that is valid until `end`, but that this member does not hold. The member
-   * grants it until `end` at most. If the token has been released in the meantime, nothing happens; a later release
-   * undoes this acquire like any other.
+   * Acquires the lock at this member, which has no vote for a lease that is valid until `end`. The vote lasts until
+   * `end` at most. Sends nothing if the token has been released; a later release undoes this acquire like any other.
    *
-   * An extension may overtake this acquire, and let the lease expire earlier. The extension is then sent again, but
-   * only while a request can be late: after that, the lease may have been handed over, and its new holder may have
-   * extended it. For the same reason nothing is released here. What remains at this member expires at `end`.
+   * A newer extension may overtake this acquire, and then finds nothing to extend. If it has shortened the lease, the
+   * vote would outlive the lease. So this repeats the newer extension, unless that began more than `timeout` ago. By
+   * then the lease may have been handed over, and the repetition could undo an extension of the new holder. This sends
+   * no release either, since it could remove the new holder's vote.
    */
-  async renew(name: string, token: string, end: number): Promise<void> {
+  async regainVote(name: string, token: string, end: number): Promise<void> {
     const vote = this.#votes.find(name, token);
     const extension = vote?.lastExtension;
-    if (!vote || !extension || vote.givenBack || vote.acquires.end === Infinity) return;
+    if (!vote || !extension || vote.givingBack || vote.acquires.end === Infinity) return;
     const left = Math.min(end, extension.start + extension.ttl) - clock.monotonic();
     if (left < 1) return;
     await this.#acquire(vote, Math.floor(left)).catch(() => {});
     const newest = vote.lastExtension;
-    if (!newest || newest === extension || vote.givenBack) return;
+    if (!newest || newest === extension || vote.givingBack) return;
     if (clock.monotonic() > newest.start + this.#timeout) return;
     await this.#extend(vote, newest.ttl);
   }
 
-  /** If the release fails, or an acquire may still follow it, it is repeated in the background. */
+  /** Repeats the release in the background if it fails, or if an acquire of the token may arrive after it. */
   async release(name: string, token: string, timeLimit: number): Promise<boolean> {
     const vote = this.#votes.findOrAdd({ name, token, ttl: 0, isShared: false });
     const isLast = vote.acquires.isOver;
     const answer = this.#within(timeLimit, this.#release(vote));
-    if (vote.givenBack) return answer;
+    // An earlier release may still be in flight, so this one must not delete the vote.
+    if (vote.givingBack) return answer;
     const settle = () => (isLast ? this.#votes.delete(vote) : this.#giveBack(vote));
-    vote.givenBack = answer.then(settle, () => this.#giveBack(vote));
+    vote.givingBack = answer.then(settle, () => this.#giveBack(vote));
     return answer;
   }
 
@@ -109,7 +116,7 @@ export class Member {
 
   /** Resolves once no release is left to be repeated in the background. */
   async settled(): Promise<void> {
-    await Promise.all(this.#votes.all.map(({ givenBack }) => givenBack));
+    await Promise.all(this.#votes.all.map(({ givingBack }) => givingBack));
     await this.#store.settled();
   }
 
@@ -117,8 +124,8 @@ export class Member {
     const request = this.#store.acquire(vote, ttl);
     vote.acquires.add(request);
     const answer = await request;
-    // Most answers are refusals. Forget a refused vote, unless an earlier request for it may still arrive.
-    const isSettled = vote.acquires.isAnswered && vote.extensions.areOver && !vote.givenBack;
+    // Most answers are refusals. Forget a refused vote, unless another request for it may still arrive.
+    const isSettled = vote.acquires.isAnswered && vote.extensions.areOver && !vote.givingBack;
     if (!answer.granted && isSettled) this.#votes.delete(vote);
     return answer;
   }

@@ -26,10 +26,10 @@ export interface Vote {
   /** Whether the quorum's latest acquire with this token has failed. */
   isAbandoned: boolean;
   /**
-   * Set by the first release. Resolves once the member certainly holds nothing for the token, even if an acquire was
-   * still in flight.
+   * Set when the first release is sent. Resolves once the member holds nothing for the token, and neither an acquire
+   * nor a release of this vote can still arrive.
    */
-  givenBack: Promise<void> | undefined;
+  givingBack: Promise<void> | undefined;
 }
 
 export class Votes {
@@ -67,7 +67,7 @@ export class Votes {
       ttl,
       lastExtension: undefined,
       isAbandoned: false,
-      givenBack: undefined,
+      givingBack: undefined,
     };
     this.#votes.set(keyOf(name, token), vote);
     return vote;
