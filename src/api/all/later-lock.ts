@@ -48,7 +48,8 @@ async function releaseOwnAttempts(waiter?: Waiter, jointTry?: LockAttempt): Prom
   const queued = waiter?.lastAttempt;
   if (!jointTry) return queued?.ensureReleased() ?? false;
   await Promise.all([queued?.ensureReleased(), jointTry.ensureReleased()]);
-  // The store may have passed the lock from the try to the place that the local queue had for this caller.
+  // The release of the joint try may have reserved the lock for this caller's place in the store's queue. If the process
+  // has left that place, withdraw the reservation, or the store would refuse the caller's next try.
   if (queued && (await waiter.queue.leavePlaceOf(queued))) await queued.request.release();
   return true;
 }

@@ -82,8 +82,9 @@ export class WakeUps {
   }
 
   /**
-   * How many milliseconds to stay away from the lock, so that other processes get it. It comes free in `left`
-   * milliseconds, or came free before, if that is negative.
+   * How many milliseconds to stay away from the lock, so that other processes get it.
+   *
+   * @param left in how many milliseconds the lock becomes free. Negative if it is free already.
    */
   giveWay(left: number): number {
     if (this.#isQueued || !this.isContended) return 0;
@@ -147,7 +148,11 @@ export class WakeUps {
     this.#mode = 'beforeRefusal';
   }
 
-  /** Replaces the alarm for an earlier release, which may ring while the new reservation still keeps this process out. */
+  /**
+   * Plans an attempt in `ms` milliseconds, as the store has asked after a release. The alarm from an earlier release
+   * may ring before that, while the lock is still reserved for another process. The store refuses that attempt, so
+   * `#alarmAt` keeps the new time for the sleep that follows.
+   */
   #setAlarm(ms: number): void {
     this.#alarmAt = clock.monotonic() + ms;
     this.#wakeWithin(ms);
@@ -166,7 +171,8 @@ export class WakeUps {
     }
     if (this.#mode !== 'watching') return this.#backoff.pollPause();
     const longest = spread(place ? placeFor * shareOfPlace : longestSleep);
-    // The store keeps a place for longer if it is far from the front. From there, polls would jump the queue.
+    // A long `placeFor` means that the place is far from the front. Such a process does not poll, or it could take the
+    // lock before those ahead of it.
     if (placeFor > watchingPatience) return longest;
     if (!hasForeignHolder(refusal)) return longest;
     return planForeignPoll(this.#lock.store, this.#backoff, longest);
