@@ -78,8 +78,8 @@ export const quorumMutants: readonly Mutant[] = [
   {
     name: 'the first release of a vote counts as the last one although an acquire is in flight',
     file: 'stores/quorum/member.ts',
-    text: 'const isLast = vote.acquires.isOver;',
-    replacement: 'const isLast = true;',
+    text: 'const isAfterAcquires = vote.acquires.isOver;',
+    replacement: 'const isAfterAcquires = true;',
   },
   {
     name: 'a failed release of a vote is not repeated',

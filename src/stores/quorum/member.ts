@@ -93,14 +93,15 @@ export class Member {
     await this.#extend(vote, newest.ttl);
   }
 
-  /** Repeats the release in the background if it fails, or if an acquire of the token may arrive after it. */
+  /** Repeats the release in the background if it fails, or if another acquire or release may arrive after it. */
   async release(name: string, token: string, timeLimit: number): Promise<boolean> {
     const vote = this.#votes.findOrAdd({ name, token, ttl: 0, isShared: false });
-    const isLast = vote.acquires.isOver;
+    const isAfterAcquires = vote.acquires.isOver;
     const answer = this.#within(timeLimit, this.#release(vote));
     // An earlier release may still be in flight, so this one must not delete the vote.
     if (vote.givingBack) return answer;
-    const settle = () => (isLast ? this.#votes.delete(vote) : this.#giveBack(vote));
+    const settle = () =>
+      isAfterAcquires && vote.releases.isOver ? this.#votes.delete(vote) : this.#giveBack(vote);
     vote.givingBack = answer.then(settle, () => this.#giveBack(vote));
     return answer;
   }
