@@ -100,6 +100,22 @@ describe('quorum: time', () => {
     assert.ok(clock.monotonic() - start < 100, `${clock.monotonic() - start} ms`);
   });
 
+  test('an attempt that gets no vote at all is refused after one round', async () => {
+    const members = [new ScriptedStore(), new ScriptedStore(), new ScriptedStore()];
+    for (const member of members) member.answers.acquire = [{ granted: false }];
+    assert.equal(await clock.passing(tryAcquire(new QuorumStore(members), 'import')), null);
+    for (const member of members) assert.equal(member.count('acquire'), 1);
+  });
+
+  test('members that answer in time get hundreds of requests at once', async () => {
+    const store = new QuorumStore(memories(3).map((memory) => memberIn('slow', memory)));
+    const tries = Array.from({ length: 300 }, async (_, index) => {
+      await pause(index < 150 ? 1 : 2);
+      return tryAcquire(store, `import ${index}`);
+    });
+    for (const lease of await clock.passing(Promise.all(tries))) assert.ok(lease);
+  });
+
   /** A quorum with a member that does not answer, and its use for six seconds. */
   function withSilentMember() {
     const silent = new ScriptedStore();

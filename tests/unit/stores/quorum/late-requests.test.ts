@@ -1,0 +1,224 @@
+/** The requests of one token overtake each other at the first member of a quorum. */
+import assert from 'node:assert/strict';
+import { beforeEach, describe, test } from 'node:test';
+import { pause } from '../../../../src/base/time/clock.js';
+import type { LockStore } from '../../../../src/store.js';
+import { QuorumStore } from '../../../../src/stores/quorum/index.js';
+import { assertFree, assertTaken, thief } from '../../../../src/testing/fixture.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
+import { never, ScriptedStore } from '../../../support/scripted-store.js';
+import {
+  answeredAfter,
+  arrivesAfter,
+  type Fate,
+  failsButArrivesAfter,
+  fated,
+  isLost,
+  memberIn,
+  memories,
+  prompt,
+  token,
+} from './members.js';
+
+const clock = useFakeClock();
+const ttl = 60_000;
+
+let one: LockStore;
+let two: LockStore;
+let three: LockStore;
+/** The fates of the next requests to `one`. Further requests are prompt. */
+let fates: { acquire?: Fate[]; extend?: Fate[]; release?: Fate[] };
+let delayed: LockStore;
+let store: QuorumStore;
+beforeEach(() => {
+  [one, two, three] = memories(3);
+  fates = {};
+  delayed = fated(one, (operation) => fates[operation]?.shift() ?? prompt);
+  store = new QuorumStore([delayed, two, three]);
+});
+
+const acquire = () => clock.passing(store.acquire('import', token, ttl));
+const release = () => clock.passing(store.release('import', token));
+
+describe('quorum: an earlier release takes no vote from a later grant to the same token', () => {
+  /** The token asks again, and needs the first member for a majority. It may fail, but a grant must keep others out. */
+  async function assertOneHolderAtMost(): Promise<void> {
+    await two.acquire('import', thief, ttl);
+    const own = await acquire().catch(() => ({ granted: false }));
+    await clock.advance(10_000);
+    const other = new QuorumStore([one, two, three]);
+    const { granted } = await clock.passing(other.acquire('import', thief, ttl));
+    assert.ok(!(own.granted && granted), 'the lock has two holders');
+  }
+
+  test('if it has been answered, but will be repeated because of a slow acquire', async () => {
+    fates.acquire = [arrivesAfter(1_000)];
+    await acquire();
+    await release();
+    await assertOneHolderAtMost();
+  });
+
+  test('if a second release has overtaken it', async () => {
+    fates.release = [arrivesAfter(1_500)];
+    await acquire();
+    await release();
+    await release();
+    await assertOneHolderAtMost();
+  });
+
+  test('if a second release has been answered before it is repeated', async () => {
+    fates.acquire = [isLost];
+    await acquire();
+    await release();
+    await clock.advance(5_000);
+    await release();
+    await assertOneHolderAtMost();
+  });
+
+  test('if it was sent while another release was in flight, which has been answered since', async () => {
+    fates.release = [arrivesAfter(100), arrivesAfter(1_500)];
+    await acquire();
+    await release();
+    await release();
+    await clock.advance(200);
+    await assertOneHolderAtMost();
+  });
+
+  test('if the member has answered the first acquire with a refusal meanwhile', async () => {
+    await one.acquire('import', thief, 50);
+    fates = { acquire: [answeredAfter(100)], release: [arrivesAfter(1_500)] };
+    await acquire();
+    await release();
+    await clock.advance(200);
+    await assertOneHolderAtMost();
+  });
+});
+
+describe('quorum: a late grant is released', () => {
+  /** The other members fail, so the token asks twice. Another client holds the first member for a moment. */
+  async function assertNoVoteAfterTwoRequests(): Promise<void> {
+    await one.acquire('import', thief, 100);
+    store = new QuorumStore([delayed, memberIn('down', two), memberIn('down', three)]);
+    await assert.rejects(acquire(), /no majority/);
+    await assert.rejects(acquire(), /no majority/);
+    await clock.advance(10_000);
+    await assertFree(one, 'import');
+  }
+
+  test('if a repeated acquire has overtaken it, and was refused', async () => {
+    fates.acquire = [arrivesAfter(6_000)];
+    await assertNoVoteAfterTwoRequests();
+  });
+
+  test('if its request has failed, and an older refusal is read after the timeout', async () => {
+    fates.acquire = [failsButArrivesAfter(1_000), answeredAfter(5_500)];
+    await assertNoVoteAfterTwoRequests();
+  });
+
+  test('if its request has failed, and the member has a longer timeout than the quorum', async () => {
+    fates.acquire = [failsButArrivesAfter(3_000)];
+    store = new QuorumStore([delayed, memberIn('down', two), three], { timeout: 1_000 });
+    await assert.rejects(acquire(), /no majority/);
+    await clock.advance(4_000);
+    await assertTaken(one, 'import');
+    await clock.advance(4_000);
+    await assertFree(one, 'import');
+  });
+
+  test('if the release of an expired vote of the same token is answered meanwhile', async () => {
+    fates.release = [answeredAfter(1_000)];
+    await store.acquire('import', token, 100);
+    await release();
+    await clock.advance(200);
+    // A request for another lock lets the member sweep its expired votes.
+    await store.acquire('export', token, ttl);
+    fates.acquire = [arrivesAfter(1_500)];
+    await acquire();
+    await clock.advance(1_000);
+    await release();
+    await clock.advance(10_000);
+    await assertFree(one, 'import');
+  });
+});
+
+describe('quorum: a member that answers long after the acquire has failed twice', () => {
+  async function releasesAfter(granted: boolean): Promise<number> {
+    const late = new ScriptedStore();
+    late.answers.acquire = [pause(6_000).then(() => ({ granted }))];
+    store = new QuorumStore([late, memberIn('down', two), memberIn('down', three)]);
+    await assert.rejects(acquire(), /no majority/);
+    await assert.rejects(acquire(), /no majority/);
+    await clock.advance(20_000);
+    return late.count('release');
+  }
+
+  test('gets one release for a grant', async () => {
+    assert.equal(await releasesAfter(true), 1);
+  });
+
+  test('gets no release for a refusal', async () => {
+    assert.equal(await releasesAfter(false), 0);
+  });
+});
+
+describe('quorum: a member that has lost its vote', () => {
+  /** The operations that `one` has been sent. */
+  let sent: string[];
+  beforeEach(async () => {
+    sent = [];
+    const counted = fated(delayed, (operation) => {
+      sent.push(operation);
+      return prompt;
+    });
+    store = new QuorumStore([counted, two, three]);
+    for (const voter of [two, three]) await voter.acquire('import', token, ttl);
+  });
+
+  const extend = (ms: number) => clock.passing(store.extend('import', token, ms));
+
+  async function assertVoteEndsAfterOneSecond(): Promise<void> {
+    await clock.advance(900);
+    await assertTaken(one, 'import');
+    await clock.advance(200);
+    await assertFree(one, 'import');
+  }
+
+  test('regains it only for the shorter time if the lease has been shortened meanwhile', async () => {
+    fates.extend = [answeredAfter(100), isLost];
+    await extend(ttl);
+    await extend(1_000);
+    await assertVoteEndsAfterOneSecond();
+  });
+
+  test('does not regain it for the time of a longer extension that no majority has confirmed', async () => {
+    fates.extend = [answeredAfter(100), isLost];
+    await extend(1_000);
+    await two.release('import', token);
+    await assert.rejects(extend(ttl), /no majority/);
+    await assertVoteEndsAfterOneSecond();
+  });
+
+  test('is not asked for it again while an acquire is in flight', async () => {
+    fates.acquire = [() => never];
+    await extend(ttl);
+    await extend(ttl);
+    await clock.advance(10_000);
+    assert.equal(sent.filter((operation) => operation === 'acquire').length, 1);
+  });
+
+  test('is not asked for it if less than a millisecond of the lease is left', async () => {
+    fates.extend = [answeredAfter(99.5)];
+    await extend(100);
+    await clock.advance(10_000);
+    assert.ok(!sent.includes('acquire'));
+  });
+
+  test('gets no extension after the release', async () => {
+    fates.acquire = [answeredAfter(100)];
+    await extend(ttl);
+    await extend(ttl);
+    await release();
+    await clock.advance(10_000);
+    assert.ok(sent.lastIndexOf('extend') < sent.indexOf('release'), sent.join());
+  });
+});
