@@ -1,5 +1,5 @@
 # Tests the sources on the versions of Node.js below. Each of those jobs also tests the packed package on
-# Node.js 20.11, 22, 24 and 26, Bun and Deno.
+# Node.js 20.11 and 26, Bun and Deno; at night also on 22 and 24.
 name: CI
 
 on:

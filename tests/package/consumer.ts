@@ -164,11 +164,14 @@ async function findNode(version: string): Promise<Runtime> {
 
 /**
  * All runtimes that the package supports. Bun and Deno are packages as well, listed in this folder's package.json.
+ * The versions between the oldest and the latest Node.js run only with DLOCK_ALL_CASES.
  */
 export const runtimes: Readonly<Record<string, () => Promise<Runtime>>> = {
   [`Node.js ${oldestNode}`]: () => nodeOf(oldestNode),
-  'Node.js 22': () => nodeOf('22'),
-  'Node.js 24': () => nodeOf('24'),
+  ...(process.env.DLOCK_ALL_CASES && {
+    'Node.js 22': () => nodeOf('22'),
+    'Node.js 24': () => nodeOf('24'),
+  }),
   'Node.js 26': () => nodeOf('26'),
   Bun: async () => ['bun', '--expose-gc'],
   Deno: async () => ['deno', 'run', '--allow-all', '--v8-flags=--expose-gc'],

@@ -72,7 +72,7 @@ for (const [name, find] of Object.entries(runtimes)) {
   });
 }
 
-for (const name of ['Node.js 24', 'Node.js 26'] as const) {
+for (const name of ['Node.js 24', 'Node.js 26'].filter((each) => each in runtimes)) {
   test(`the store of docs/custom-store.md works with the SQLite of ${name}`, async () => {
     const example = await readFile(join(repository, 'examples/sqlite-store.ts'), 'utf8');
     await consumer.write('sqlite-store.ts', example);

@@ -1,8 +1,7 @@
 /**
- * Mutants quote the source letter for letter, so even a renamed private field makes one fail here. That is why this file
- * runs in CI, and not in `npm test`. To repair a mutant, update its `text` and `replacement`, and check with
- * `npm run stress mutants PART_OF_ITS_NAME` that the simulation still notices it. For a mutant of the weather
- * test, run `npm run test:integration weather/mutants`.
+ * Mutants quote the source letter for letter, so even a renamed private field makes one fail here. To repair a mutant,
+ * update its `text` and `replacement`, and check with `npm run stress mutants PART_OF_ITS_NAME` that the simulation
+ * still notices it. For a mutant of the weather test, run `npm run test:integration weather/mutants`.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';

@@ -59,10 +59,19 @@ const nightly = [
   'tests/integration/cli/topologies.test.ts',
   'tests/integration/stores/etcd/cluster.test.ts',
   'tests/integration/stores/redis/persistence.test.ts',
+  'tests/integration/docs/on-call.test.ts',
+  // .ci/run selects it for MySQL. It finds nothing on MariaDB.
+  'tests/integration/stores/mysql/statistics.test.ts',
+  // Long tours of the manual, and housekeeping. The sweep.test.ts of each store still runs.
+  'tests/integration/docs/demo.test.ts',
+  'tests/integration/docs/guide.test.ts',
+  'tests/integration/stores/shared/footprint.test.ts',
+  'tests/integration/stores/shared/sweeps.serial.test.ts',
   // Tests of the tests' own helpers.
   'tests/integration/faults/proxy.test.ts',
   'tests/integration/support/postgres-servers.test.ts',
   'tests/integration/support/servers.test.ts',
+  'tests/stress/chaos/history.test.ts',
 ];
 
 /** These files start first. If a long file started last, the run would wait for that file alone. */
@@ -85,6 +94,9 @@ const longest = [
   'tests/integration/stores/postgres/store.test.ts',
   'tests/integration/stores/postgres/failures.test.ts',
   'tests/simulation/simulation.test.ts',
+  'tests/integration/stores/postgres/queue-model.test.ts',
+  'tests/integration/stores/redis/queue-model.test.ts',
+  'tests/unit/stores/quorum/late-requests.property.test.ts',
   'tests/unit/stores/quorum/store.test.ts',
   'tests/unit/testing.test.ts',
   'tests/unit/base/surroundings.test.ts',
@@ -94,12 +106,10 @@ const longest = [
   'tests/package/runtimes.test.ts',
 ];
 
-const mutantTexts = 'tests/simulation/mutant-texts.test.ts';
-const simulation = testsIn('tests/simulation').filter((file) => file !== mutantTexts);
-const integration = [...testsIn('tests/integration'), ...testsIn('tests/stress'), mutantTexts];
+const integration = [...testsIn('tests/integration'), ...testsIn('tests/stress')];
 const suites: Record<string, string[]> = {
   unit: testsIn('tests/unit'),
-  quick: [...Object.keys(quick), ...simulation, ...testsIn('tests/unit')],
+  quick: [...Object.keys(quick), ...testsIn('tests/simulation'), ...testsIn('tests/unit')],
   integration,
   slow: integration.filter((file) => !(file in quick)),
   examples: testsIn('examples/tests'),

@@ -24,7 +24,12 @@ export interface Subject {
    * - `order`: only which token gets an exclusive lock, for a store with times of its own
    */
   readonly follows: 'all' | 'order';
+  /** How many random scripts to run. Default: 60. */
+  readonly scripts?: number;
 }
+
+/** The number of scripts for the two stores that translate all rules of `QueuedLock`. */
+export const manyScripts = process.env.DLOCK_ALL_CASES ? 2_000 : 500;
 
 type Verb = 'wait' | 'try' | 'extend' | 'expire' | 'leave' | 'release' | 'pass' | 'pass-stale';
 /**
@@ -216,7 +221,7 @@ async function compare(subject: Subject, t: TestContext): Promise<void> {
   );
   const fixed = subject.follows === 'all' ? [...examples, ...examplesOfOrder] : examplesOfOrder;
   await fc.assert(agrees, {
-    ...seededRuns(60),
+    ...seededRuns(subject.scripts ?? 60),
     examples: fixed.map((script): [Step[]] => [script]),
   });
   const summary = `the server answered ${compared} of ${planned} steps in time`;
