@@ -16,11 +16,12 @@ const rounds = 16;
 /** Milliseconds for which one contestant runs before it is the turn of the next. */
 const slice = 50;
 /**
- * A new process first makes many cycles. V8 optimizes code after a number of calls, which takes a slow store several
- * seconds. A fast store goes on until the time is over, since some costs of garbage collection begin only then.
+ * Before a pattern is timed, each process makes many cycles in that pattern. V8 optimizes code after a number of calls,
+ * and each pattern runs other code. A fast store goes on until the time is over, since some costs of garbage collection
+ * begin only then.
  */
-const warmUp = { atOnce: 100, cycles: 3_000, time: 1_000 } satisfies Slice;
-/** Before its slices count, a process runs each pattern for this many milliseconds. */
+const warmUp = { cycles: 12_000, time: 1_000, longest: 60_000 };
+/** Each process then runs alone for this many milliseconds, since it may have been idle while the others warmed up. */
 const runIn = 200;
 
 const patterns = [
@@ -69,6 +70,8 @@ interface Slice {
   readonly time: number;
   /** The least number of cycles. */
   readonly cycles?: number;
+  /** After this many milliseconds, the slice ends even with fewer cycles. */
+  readonly longest?: number;
 }
 
 /** What a slice took, in microseconds. */
@@ -81,9 +84,7 @@ interface Spent {
 async function startWorkers({ addresses }: Pick<Bench, 'addresses'>, here: readonly Contestant[]) {
   const workers = new Map<Contestant, Worker>();
   for (const contestant of here) {
-    const worker = await Worker.start('cycle', contestant, addresses);
-    await worker.ask('run', warmUp);
-    workers.set(contestant, worker);
+    workers.set(contestant, await Worker.start('cycle', contestant, addresses));
   }
   return workers;
 }
@@ -92,6 +93,8 @@ async function compare(
   workers: ReadonlyMap<Contestant, Worker>,
   atOnce: number,
 ): Promise<Map<Contestant, Cost[]>> {
+  const warm = (worker: Worker) => worker.ask('run', { atOnce, ...warmUp } satisfies Slice);
+  await Promise.all([...workers.values()].map(warm));
   for (const worker of workers.values()) await worker.ask('run', { atOnce, time: runIn });
   const here = [...workers.keys()];
   const costs = new Map(here.map((contestant) => [contestant, [] as Cost[]]));
@@ -109,12 +112,14 @@ async function compare(
 }
 
 /** The task: makes cycles until it has made enough, and the time is over. */
-async function run(session: Session, { atOnce, time, cycles = 0 }: Slice): Promise<Spent> {
-  const names = Array.from({ length: atOnce }, (_, index) => `cycle-${index}`);
+async function run(session: Session, terms: Slice): Promise<Spent> {
+  const { atOnce, time, cycles = 0, longest = Infinity } = terms;
+  // The processes warm up at the same time, so each has locks of its own.
+  const names = Array.from({ length: atOnce }, (_, index) => `cycle-${process.pid}-${index}`);
   const before = process.cpuUsage();
   const start = performance.now();
   let done = 0;
-  while (done < cycles || performance.now() - start < time) {
+  while (performance.now() - start < (done < cycles ? longest : time)) {
     await Promise.all(names.map((name) => session.cycle(name)));
     done += atOnce;
   }
@@ -143,7 +148,7 @@ function tableOf(title: string, costs: ReadonlyMap<Contestant, Cost[]>): Table {
   });
   return {
     title,
-    text: `Medians of ${rounds} slices of ${slice} ms, in brackets the middle half. The contestants of one server take turns, after a warm-up of at least ${number(warmUp.cycles)} cycles and ${warmUp.time / 1_000} s, with ${warmUp.atOnce} at once. The last columns compare with the bare client in the same round: 0.5 is half its speed. Locks have a ttl of ${ttl / 1_000} s.`,
+    text: `Medians of ${rounds} slices of ${slice} ms, in brackets the middle half. The contestants of one server take turns, after each has warmed up in this pattern: with ${number(warmUp.cycles)} cycles, for at least ${warmUp.time / 1_000} s and at most ${warmUp.longest / 1_000} s. The last columns compare with the bare client in the same round: 0.5 is half its speed. Locks have a ttl of ${ttl / 1_000} s.`,
     columns: [
       'µs a cycle',
       "client's processor, µs",
