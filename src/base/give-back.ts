@@ -1,11 +1,11 @@
-/** Releases the lock that a failed, late or aborted request may have taken. */
+/** Repeats a release until the lock is free: after a failed, late or aborted acquire, or after a failed release. */
 
 import type { PendingRequests } from './pending.js';
 import { clock, idlePause } from './time/clock.js';
 import { growingPauses } from './time/pauses.js';
 import { Sleep } from './time/sleep.js';
 
-/** A request that may have taken its lock, or may take it later, although no caller has the lease. */
+/** A request that may hold its lock, or may take it later, although no caller has the lease. */
 export interface AbandonedRequest {
   readonly acquires: PendingRequests;
   /** After how many milliseconds the lock has expired by itself. */
@@ -36,24 +36,26 @@ export async function giveBack(request: AbandonedRequest): Promise<void> {
   let sleep: Sleep | undefined;
   void settled.then(() => sleep?.end());
   const pauses = () => growingPauses(shortestPause, longestPause);
-  const isAnswered = (pause: number) =>
+  const tryRelease = (pause: number) =>
     release(pause).then(
       () => true,
       () => false,
     );
+  // While an acquire is in flight, no answer is final.
   for (const pause of pauses()) {
     if (acquires.end < Infinity || clock.monotonic() >= begun + ttl) break;
-    await isAnswered(pause);
+    await tryRelease(pause);
     if (acquires.end < Infinity) break;
     sleep = new Sleep(pause, 'idle');
     await sleep.over;
   }
+  // After a lease's failed release, no acquire is usually in flight, and the work begins here.
   await settled;
-  const forgotten = Math.max(begun, acquires.end) + ttl;
+  const expiredAt = Math.max(begun, acquires.end) + ttl;
   for (const pause of pauses()) {
     const isLast = acquires.isOver;
-    const answered = await isAnswered(pause);
-    if (isLast && (answered || clock.monotonic() >= forgotten)) return;
+    const answered = await tryRelease(pause);
+    if (isLast && (answered || clock.monotonic() >= expiredAt)) return;
     await idlePause(pause);
   }
 }

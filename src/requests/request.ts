@@ -165,8 +165,9 @@ export class LockRequest implements Lock {
   }
 
   /**
-   * For a request that is being given back. A try that was just aborted does not count until its answer stalls: on a
-   * healthy store, the tries beside it would take longer, miss their own deadlines, and become suspects, too.
+   * Whether this request, which is being given back, may have caused a refusal (see `unreleased.ts`). A try that was
+   * just aborted does not count until its answer stalls: on a healthy store, the tries beside it would take longer, miss
+   * their own deadlines, and become suspects, too.
    */
   get isSuspect(): boolean {
     const isUnderWay = this.acquires.end === Infinity && now() < this.#stallsAt;
@@ -221,7 +222,8 @@ export class LockRequest implements Lock {
     const release = () => {
       const answer = throttleRelease(this.store, () => this.releaseAbandoned(timer));
       answer.catch(() => {
-        // Only the long allowance of a second request ends here: another lock's failure also makes the throttle reject.
+        // A try's request after a refusal becomes a suspect at once. A first request keeps its `#stallsAt`, since the
+        // throttle also rejects when the release of another lock has failed.
         if (this.#wasRefused) this.#stallsAt = -Infinity;
         addUnreleased(this);
         if (clock.monotonic() >= awaitedUntil) timer = 'idle';

@@ -143,7 +143,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'an unanswered release is not repeated',
     file: 'lease/lease.ts',
-    text: 'if (isInDoubt && needsRelease) request.giveBack(keepFor);',
+    text: 'if (isInDoubt && mayNeedGiveBack) request.giveBack(keepFor);',
     replacement: '',
   },
   {
@@ -155,9 +155,9 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a release in the background does not wait for requests that the client still holds back',
     file: 'base/give-back.ts',
-    text: '  await settled;\n  const forgotten = Math.max(begun, acquires.end) + ttl;\n  for (const pause of pauses()) {\n    const isLast = acquires.isOver;',
+    text: '  await settled;\n  const expiredAt = Math.max(begun, acquires.end) + ttl;\n  for (const pause of pauses()) {\n    const isLast = acquires.isOver;',
     replacement:
-      '  const forgotten = begun + ttl;\n  for (const pause of pauses()) {\n    const isLast = true;',
+      '  const expiredAt = begun + ttl;\n  for (const pause of pauses()) {\n    const isLast = true;',
   },
   {
     name: 'a release in the background stops one ttl after it began, though an acquire arrived later',

@@ -3,7 +3,8 @@
  * own listener for errors, and the promise of `connect` delivers the connection later. In between, pg reads the rest of
  * the bytes that have arrived, and these may say that the server has ended the session.
  *
- * `connect` with a callback has no such gap, but many applications wrap only the form with a promise.
+ * `connect` with a callback has no such gap, but many applications wrap only the form with a promise. The pools of
+ * mysql2 and mariadb keep their listeners.
  */
 
 /** A connection of a pool. */

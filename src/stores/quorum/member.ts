@@ -4,6 +4,7 @@
  *
  * A token may ask for a lock several times, and a release removes whatever its token holds when it arrives. So a token
  * gets no new vote while an earlier release may still arrive: the quorum would count a vote that is about to vanish.
+ * `Votes` may forget a vote after its ttl, though. A lease counts from its token's first request, so it has expired then.
  */
 
 import { defaults } from '../../base/arguments/defaults.js';
@@ -72,8 +73,8 @@ export class Member {
   }
 
   /**
-   * Acquires the lock at this member, which has no vote for a lease that is valid until `end`. The vote lasts until
-   * `end` at most. Sends nothing if the token has been released; a later release undoes this acquire like any other.
+   * Acquires the lock at this member, which does not hold it, for a lease that is valid until `end`. The vote lasts
+   * until `end` at most. Sends nothing if the token has been released; a later release undoes this acquire like any other.
    *
    * A newer extension may overtake this acquire, and then finds nothing to extend. If it has shortened the lease, the
    * vote would outlive the lease. So this repeats the newer extension, unless that began more than `timeout` ago. By
@@ -93,12 +94,13 @@ export class Member {
     await this.#extend(vote, newest.ttl);
   }
 
-  /** Repeats the release in the background if it fails, or if another acquire or release may arrive after it. */
+  /** Repeats the release in the background if it fails, or if an acquire or another release may arrive after it. */
   async release(name: string, token: string, timeLimit: number): Promise<boolean> {
+    // The ttl of an unknown vote counts as 0, so a failed release of it is repeated only once.
     const vote = this.#votes.findOrAdd({ name, token, ttl: 0, isShared: false });
     const isAfterAcquires = vote.acquires.isOver;
     const answer = this.#within(timeLimit, this.#release(vote));
-    // An earlier release may still be in flight, so this one must not delete the vote.
+    // Only the first release deletes the vote, once no release can arrive any more.
     if (vote.givingBack) return answer;
     const settle = () =>
       isAfterAcquires && vote.releases.isOver ? this.#votes.delete(vote) : this.#giveBack(vote);
@@ -125,7 +127,7 @@ export class Member {
     const request = this.#store.acquire(vote, ttl);
     vote.acquires.add(request);
     const answer = await request;
-    // Most answers are refusals. Forget a refused vote, unless another request for it may still arrive.
+    // Most answers are refusals. Forget a refused vote, unless an acquire has failed, or another request may still arrive.
     const isSettled = vote.acquires.isAnswered && vote.extensions.areOver && !vote.givingBack;
     if (!answer.granted && isSettled) this.#votes.delete(vote);
     return answer;

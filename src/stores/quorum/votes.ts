@@ -12,7 +12,10 @@ export interface VoteRequest {
   readonly isShared: boolean;
 }
 
-/** What the member may hold for a token, judging by the requests of this process. Times are of the monotonic clock. */
+/**
+ * This process's record of what the member may hold for a token. It can exist although the member holds nothing. Times
+ * are of the monotonic clock.
+ */
 export interface Vote {
   readonly name: string;
   readonly token: string;
@@ -26,8 +29,8 @@ export interface Vote {
   /** Whether the quorum's latest acquire with this token has failed. */
   isAbandoned: boolean;
   /**
-   * Set when the first release is sent. Resolves once the member holds nothing for the token, and neither an acquire
-   * nor a release of this vote can still arrive.
+   * Set when the first release is sent. Resolves once the vote is released or its ttl has passed, and no acquire or
+   * release can still arrive.
    */
   givingBack: Promise<void> | undefined;
 }

@@ -171,8 +171,8 @@ export class WakeUps {
     }
     if (this.#mode !== 'watching') return this.#backoff.pollPause();
     const longest = spread(place ? placeFor * shareOfPlace : longestSleep);
-    // A long `placeFor` means that the place is far from the front. Such a process does not poll, or it could take the
-    // lock before those ahead of it.
+    // Behind another library's holder, only the first two places poll, so that later ones do not overtake them. Later
+    // places have a longer `placeFor`.
     if (placeFor > watchingPatience) return longest;
     if (!hasForeignHolder(refusal)) return longest;
     return planForeignPoll(this.#lock.store, this.#backoff, longest);
