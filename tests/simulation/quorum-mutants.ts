@@ -96,7 +96,7 @@ export const quorumMutants: readonly Mutant[] = [
   {
     name: 'a vote is requested although a release of the previous one may still arrive',
     file: 'stores/quorum/member.ts',
-    text: '    await vote.releases.over();\n',
+    text: 'while (!vote.releases.isOver) await vote.releases.over();',
     replacement: '',
   },
   {

@@ -2,9 +2,8 @@
  * One store of a quorum: limits the time of its answers, and releases the votes that failed or late requests leave in
  * that store.
  *
- * A token may ask for a lock several times, and a release removes whatever its token holds when it arrives. So a token
- * gets no new vote while an earlier release may still arrive: the quorum would count a vote that is about to vanish.
- * `Votes` may forget a vote after its ttl, though. A lease counts from its token's first request, so it has expired then.
+ * A token may ask for a lock several times, and a release removes whatever its token holds when it arrives. So no vote
+ * counts while an earlier release of its token may still arrive.
  */
 
 import { defaults } from '../../base/arguments/defaults.js';
@@ -60,21 +59,24 @@ export class Member {
   /**
    * Extends the lease at this member. Rejects despite a success if an earlier extension may still shorten the lease.
    * For example, a majority confirms an extension to 1 second, while the request to this member is delayed. If that
-   * request arrives after the next extension, to 60 seconds, the vote lasts for only 1 second.
+   * request arrives after the next extension, to 60 seconds, the vote lasts for only 1 second. It also rejects if
+   * the vote is being given back, as after a lost round of the acquire.
    */
   async extend(request: VoteRequest, timeLimit: number, owner?: LeaseOwner): Promise<boolean> {
     const { ttl } = request;
     const vote = this.#votes.findOrAdd(request);
     vote.lastExtension = { ttl, start: clock.monotonic() };
     const isCertain = vote.extensions.certainLife(ttl) === ttl;
+    const isGivingBack = vote.givingBack !== undefined;
     const isHeld = await this.#within(timeLimit, this.#extend(vote, ttl, owner));
+    if (isHeld && isGivingBack) throw new Error('an earlier release may still remove its vote');
     if (isHeld && !isCertain) throw new Error('an earlier extension may still shorten its life');
     return isHeld;
   }
 
   /**
    * Acquires the lock at this member, which does not hold it, for a lease that is valid until `end`. The vote lasts
-   * until `end` at most. Sends nothing if the token has been released; a later release undoes this acquire like any other.
+   * until `end` at most. Sends nothing while the vote is being given back; a later release undoes this acquire.
    *
    * A newer extension may overtake this acquire, and then finds nothing to extend. If it has shortened the lease, the
    * vote would outlive the lease. So this repeats the newer extension, unless that began more than `timeout` ago. By
@@ -94,16 +96,15 @@ export class Member {
     await this.#extend(vote, newest.ttl);
   }
 
-  /** Repeats the release in the background if it fails, or if an acquire or another release may arrive after it. */
+  /** Repeats the release in the background if it fails, or if an acquire may arrive after it. */
   async release(name: string, token: string, timeLimit: number): Promise<boolean> {
     // The ttl of an unknown vote counts as 0, so a failed release of it is repeated only once.
     const vote = this.#votes.findOrAdd({ name, token, ttl: 0, isShared: false });
     const isAfterAcquires = vote.acquires.isOver;
     const answer = this.#within(timeLimit, this.#release(vote));
-    // Only the first release deletes the vote, once no release can arrive any more.
+    // The first release has already planned when to forget the vote.
     if (vote.givingBack) return answer;
-    const settle = () =>
-      isAfterAcquires && vote.releases.isOver ? this.#votes.delete(vote) : this.#giveBack(vote);
+    const settle = () => (isAfterAcquires ? this.#forget(vote) : this.#giveBack(vote));
     vote.givingBack = answer.then(settle, () => this.#giveBack(vote));
     return answer;
   }
@@ -127,7 +128,7 @@ export class Member {
     const request = this.#store.acquire(vote, ttl);
     vote.acquires.add(request);
     const answer = await request;
-    // Most answers are refusals. Forget a refused vote, unless an acquire has failed, or another request may still arrive.
+    // Most answers are refusals. Forget a refused vote, unless an acquire has failed or a request may still arrive.
     const isSettled = vote.acquires.isAnswered && vote.extensions.areOver && !vote.givingBack;
     if (!answer.granted && isSettled) this.#votes.delete(vote);
     return answer;
@@ -158,7 +159,12 @@ export class Member {
       this.#quietUntil = 0;
     };
     await giveBack({ acquires, ttl, longestPause: this.#timeout, release });
-    await vote.releases.over();
+    await this.#forget(vote);
+  }
+
+  /** Deletes the record of a vote once none of its releases can arrive any more. */
+  async #forget(vote: Vote): Promise<void> {
+    while (!vote.releases.isOver) await vote.releases.over();
     this.#votes.delete(vote);
   }
 

@@ -87,7 +87,7 @@ export class Votes {
     const now = clock.monotonic();
     for (const vote of this.#votes.values()) {
       const start = Math.max(vote.acquires.end, vote.lastExtension?.start ?? -Infinity);
-      if (start + vote.ttl <= now) this.delete(vote);
+      if (start + vote.ttl <= now && !vote.givingBack) this.delete(vote);
     }
     this.#sweepAt = this.#votes.size * 2 + 1;
   }

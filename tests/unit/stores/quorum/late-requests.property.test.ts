@@ -48,8 +48,10 @@ class Fleet {
   violation: string | undefined;
   readonly #random: () => number;
   readonly #members = [0, 1, 2].map((index) => this.#member(index));
-  /** The tokens that the quorum has granted the lock, and that have not given it up. */
-  readonly #holders = new Set<string>();
+  /** When each member last carried out an extension. */
+  readonly #extendedAt = [-Infinity, -Infinity, -Infinity];
+  /** The tokens that have the lock, and when their last successful extension began. A vote that it has missed ends early. */
+  readonly #holders = new Map<string, number>();
   /** Each case has only a few kinds of trouble, so that the same ones often meet. */
   readonly #troubles: Fate[];
   /** Whether only the first member has trouble. The others then answer before it, and the calls follow each other fast. */
@@ -63,7 +65,9 @@ class Fleet {
 
   /** Resolves to how often the token got the lock. */
   async runProcess(token: string): Promise<number> {
-    const members = this.#members.map((member, index) => fated(member, () => this.#fateAt(index)));
+    const members = this.#members.map((member, index) =>
+      fated(member, (operation) => this.#fateAt(index, operation)),
+    );
     const store = new QuorumStore(members);
     const failed = () => undefined;
     const giveUp = (call: string) => {
@@ -74,15 +78,23 @@ class Fleet {
       giveUp('release');
       return store.release('import', token).catch(failed);
     };
+    const extend = async () => {
+      const start = clock.monotonic();
+      if (!(await store.extend('import', token, ttl).catch(failed))) return;
+      this.#holders.set(token, start);
+      this.#note(`${token[0]} has extended the lock`);
+    };
     let grants = 0;
     for (let turn = 0; turn < turns; turn++) {
+      // A request for another lock lets the members sweep their records.
+      if (this.#random() < 0.2) await store.release('export', token).catch(failed);
       // An acquire that finds no majority releases the token's votes, too.
       giveUp('acquire');
       if ((await store.acquire('import', token, ttl).catch(failed))?.granted) {
         grants += 1;
-        this.#holders.add(token);
+        this.#holders.set(token, -Infinity);
         this.#note(`${token[0]} holds the lock`);
-        if (this.#random() < 0.2) await store.extend('import', token, ttl).catch(failed);
+        if (this.#random() < 0.3) await extend();
         // A holder that needs the first member's vote keeps the lock until all late requests have arrived.
         if (this.votes[0] === token && this.#votesOf(token) === 2) await pause(10_000);
       }
@@ -95,8 +107,9 @@ class Fleet {
     return grants;
   }
 
-  #fateAt(index: number): Fate {
+  #fateAt(index: number, operation: string): Fate {
     const isSpared = (index > 0 && this.#isOneInTrouble) || this.#random() < 0.2;
+    if (index === 2 && operation === 'extend' && this.#random() < 0.5) return isLost;
     return isSpared ? prompt : this.#pick(this.#troubles);
   }
 
@@ -111,7 +124,11 @@ class Fleet {
         if (answer.granted) this.#setVote(index, token);
         return answer;
       },
-      extend: (name, token, life) => memory.extend(name, token, life),
+      extend: async (name, token, life) => {
+        const isHeld = await memory.extend(name, token, life);
+        if (isHeld) this.#extendedAt[index] = clock.monotonic();
+        return isHeld;
+      },
       release: async (name, token) => {
         const wasHeld = await memory.release(name, token);
         if (wasHeld) this.#setVote(index, undefined);
@@ -128,14 +145,16 @@ class Fleet {
   /** Also checks the holders: one that has fewer than two votes leaves a majority for a second holder. */
   #note(event: string): void {
     this.history.push(`${Math.round(clock.monotonic())} ms: ${event}`);
-    for (const holder of this.#holders) {
+    for (const holder of this.#holders.keys()) {
       if (this.#votesOf(holder) >= 2) continue;
       this.violation ??= `A holder has no majority after:\n${this.history.join('\n')}`;
     }
   }
 
   #votesOf(token: string): number {
-    return this.votes.filter((each) => each === token).length;
+    const since = this.#holders.get(token) ?? -Infinity;
+    return this.#extendedAt.filter((at, index) => at >= since && this.votes[index] === token)
+      .length;
   }
 
   #pick<T>(choices: readonly T[]): T {

@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { pause } from '../../../../src/base/time/clock.js';
+import { tryAcquire } from '../../../../src/index.js';
 import type { LockStore } from '../../../../src/store.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
+import { Votes } from '../../../../src/stores/quorum/votes.js';
 import { assertFree, assertTaken, thief } from '../../../../src/testing/fixture.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
 import { never, ScriptedStore } from '../../../support/scripted-store.js';
@@ -84,6 +86,16 @@ describe('quorum: an earlier release takes no vote from a later grant to the sam
     await assertOneHolderAtMost();
   });
 
+  test('if the member has swept its records meanwhile', async () => {
+    fates.release = [arrivesAfter(1_500)];
+    await store.acquire('import', token, 100);
+    await release();
+    await clock.advance(200);
+    // Requests for other locks make the member sweep the records of expired votes.
+    for (const name of 'abc') await store.acquire(name, token, ttl);
+    await assertOneHolderAtMost();
+  });
+
   test('if the member has answered the first acquire with a refusal meanwhile', async () => {
     await one.acquire('import', thief, 50);
     fates = { acquire: [answeredAfter(100)], release: [arrivesAfter(1_500)] };
@@ -92,6 +104,46 @@ describe('quorum: an earlier release takes no vote from a later grant to the sam
     await clock.advance(200);
     await assertOneHolderAtMost();
   });
+});
+
+test('quorum: an extension does not count a vote that an earlier release is about to remove', async () => {
+  // The first round gets only the first vote, and its release is late. The second round gets the two others.
+  for (const member of [two, three]) await member.acquire('import', thief, 1);
+  fates.release = [failsButArrivesAfter(1_000), ...Array<Fate>(10).fill(isLost)];
+  const third = fated(three, (operation) => (operation === 'extend' ? isLost : prompt));
+  const own = await clock.passing(tryAcquire(new QuorumStore([delayed, two, third]), 'import'));
+  assert.ok(own);
+  await clock.passing(own.extend(120_000)).catch(() => {});
+  await clock.advance(40_000);
+  const other = await clock.passing(tryAcquire(new QuorumStore([one, two, three]), 'import'));
+  assert.ok(other);
+  assert.ok(!own.held, 'the lock has two holders');
+  await clock.passing(other.release());
+});
+
+test('quorum: overlapping releases that are answered are not repeated', async () => {
+  let releases = 0;
+  const slow = fated(one, (operation) => {
+    if (operation !== 'release') return prompt;
+    releases += 1;
+    return arrivesAfter(100);
+  });
+  store = new QuorumStore([slow, two, three]);
+  await acquire();
+  await release();
+  await release();
+  await clock.advance(10_000);
+  assert.equal(releases, 2);
+});
+
+test('quorum: deleting an old record of a vote keeps the newer record of that token', () => {
+  const votes = new Votes(5_000);
+  const request = { name: 'import', token, ttl, isShared: false };
+  const old = votes.findOrAdd(request);
+  votes.delete(old);
+  const newer = votes.findOrAdd(request);
+  votes.delete(old);
+  assert.equal(votes.find('import', token), newer);
 });
 
 describe('quorum: a late grant is released', () => {
@@ -122,21 +174,6 @@ describe('quorum: a late grant is released', () => {
     await clock.advance(4_000);
     await assertTaken(one, 'import');
     await clock.advance(4_000);
-    await assertFree(one, 'import');
-  });
-
-  test('if the release of an expired vote of the same token is answered meanwhile', async () => {
-    fates.release = [answeredAfter(1_000)];
-    await store.acquire('import', token, 100);
-    await release();
-    await clock.advance(200);
-    // A request for another lock lets the member sweep its expired votes.
-    await store.acquire('export', token, ttl);
-    fates.acquire = [arrivesAfter(1_500)];
-    await acquire();
-    await clock.advance(1_000);
-    await release();
-    await clock.advance(10_000);
     await assertFree(one, 'import');
   });
 });
