@@ -16,13 +16,12 @@ const rounds = 16;
 /** Milliseconds for which one contestant runs before it is the turn of the next. */
 const slice = 50;
 /**
- * Before a pattern is timed, each process makes many cycles in that pattern. V8 optimizes code after a number of calls,
- * and each pattern runs other code. A fast store goes on until the time is over, since some costs of garbage collection
- * begin only then.
+ * Before a pattern is timed, each process makes many cycles in that pattern: V8 optimizes code after a number of calls,
+ * and each pattern runs other code. On a slow server, the warm-up ends after `longest` milliseconds.
  */
-const warmUp = { cycles: 12_000, time: 1_000, longest: 60_000 };
-/** Each process then runs alone for this many milliseconds, since it may have been idle while the others warmed up. */
-const runIn = 200;
+const warmUp = { cycles: 12_000, step: 500, longest: 60_000 };
+/** Each process then runs alone for this many milliseconds, since some costs of garbage collection begin only then. */
+const runIn = 1_000;
 
 const patterns = [
   { title: 'One after another', atOnce: 1, delay: 0 },
@@ -70,8 +69,6 @@ interface Slice {
   readonly time: number;
   /** The least number of cycles. */
   readonly cycles?: number;
-  /** After this many milliseconds, the slice ends even with fewer cycles. */
-  readonly longest?: number;
 }
 
 /** What a slice took, in microseconds. */
@@ -89,12 +86,20 @@ async function startWorkers({ addresses }: Pick<Bench, 'addresses'>, here: reado
   return workers;
 }
 
+/** The processes warm up together, in steps, so that all make the same number of cycles. */
+async function warm(workers: readonly Worker[], atOnce: number): Promise<void> {
+  const end = performance.now() + warmUp.longest;
+  const step = { atOnce, time: 0, cycles: warmUp.step } satisfies Slice;
+  for (let done = 0; done < warmUp.cycles && performance.now() < end; done += warmUp.step) {
+    await Promise.all(workers.map((worker) => worker.ask('run', step)));
+  }
+}
+
 async function compare(
   workers: ReadonlyMap<Contestant, Worker>,
   atOnce: number,
 ): Promise<Map<Contestant, Cost[]>> {
-  const warm = (worker: Worker) => worker.ask('run', { atOnce, ...warmUp } satisfies Slice);
-  await Promise.all([...workers.values()].map(warm));
+  await warm([...workers.values()], atOnce);
   for (const worker of workers.values()) await worker.ask('run', { atOnce, time: runIn });
   const here = [...workers.keys()];
   const costs = new Map(here.map((contestant) => [contestant, [] as Cost[]]));
@@ -112,14 +117,13 @@ async function compare(
 }
 
 /** The task: makes cycles until it has made enough, and the time is over. */
-async function run(session: Session, terms: Slice): Promise<Spent> {
-  const { atOnce, time, cycles = 0, longest = Infinity } = terms;
+async function run(session: Session, { atOnce, time, cycles = 0 }: Slice): Promise<Spent> {
   // The processes warm up at the same time, so each has locks of its own.
   const names = Array.from({ length: atOnce }, (_, index) => `cycle-${process.pid}-${index}`);
   const before = process.cpuUsage();
   const start = performance.now();
   let done = 0;
-  while (performance.now() - start < (done < cycles ? longest : time)) {
+  while (done < cycles || performance.now() - start < time) {
     await Promise.all(names.map((name) => session.cycle(name)));
     done += atOnce;
   }
@@ -148,7 +152,7 @@ function tableOf(title: string, costs: ReadonlyMap<Contestant, Cost[]>): Table {
   });
   return {
     title,
-    text: `Medians of ${rounds} slices of ${slice} ms, in brackets the middle half. The contestants of one server take turns, after each has warmed up in this pattern: with ${number(warmUp.cycles)} cycles, for at least ${warmUp.time / 1_000} s and at most ${warmUp.longest / 1_000} s. The last columns compare with the bare client in the same round: 0.5 is half its speed. Locks have a ttl of ${ttl / 1_000} s.`,
+    text: `Medians of ${rounds} slices of ${slice} ms, in brackets the middle half. The contestants of one server take turns, after a warm-up in this pattern. In it, they all make ${number(warmUp.cycles)} cycles, or as many as the slowest makes in ${warmUp.longest / 1_000} s, and then each runs for ${runIn / 1_000} s. The last columns compare with the bare client in the same round: 0.5 is half its speed. Locks have a ttl of ${ttl / 1_000} s.`,
     columns: [
       'µs a cycle',
       "client's processor, µs",
