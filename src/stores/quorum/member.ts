@@ -36,7 +36,7 @@ export class Member {
    */
   async acquire(request: VoteRequest, timeLimit: number): Promise<Attempt> {
     const vote = this.#votes.findOrAdd(request);
-    if (vote.givingBack) throw new BusyError('it has yet to give back what it granted before');
+    checkNotGivingBack(vote);
     vote.isAbandoned = false;
     return this.#within(timeLimit, this.#acquire(vote, request.ttl));
   }
@@ -59,17 +59,18 @@ export class Member {
   /**
    * Extends the lease at this member. Rejects despite a success if an earlier extension may still shorten the lease.
    * For example, a majority confirms an extension to 1 second, while the request to this member is delayed. If that
-   * request arrives after the next extension, to 60 seconds, the vote lasts for only 1 second. It also rejects if
-   * the vote is being given back, as after a lost round of the acquire.
+   * request arrives after the next extension, to 60 seconds, the vote lasts for only 1 second.
+   *
+   * Like `acquire`, it rejects at once while the vote is being given back, as after a lost round.
    */
   async extend(request: VoteRequest, timeLimit: number, owner?: LeaseOwner): Promise<boolean> {
     const { ttl } = request;
     const vote = this.#votes.findOrAdd(request);
+    // This comes first, since it keeps the sweep from deleting the record of a lease that is still valid.
     vote.lastExtension = { ttl, start: clock.monotonic() };
+    checkNotGivingBack(vote);
     const isCertain = vote.extensions.certainLife(ttl) === ttl;
-    const isGivingBack = vote.givingBack !== undefined;
     const isHeld = await this.#within(timeLimit, this.#extend(vote, ttl, owner));
-    if (isHeld && isGivingBack) throw new Error('an earlier release may still remove its vote');
     if (isHeld && !isCertain) throw new Error('an earlier extension may still shorten its life');
     return isHeld;
   }
@@ -172,4 +173,8 @@ export class Member {
   #within<T>(timeLimit: number, answer: Promise<T>): Promise<T> {
     return within(Math.min(timeLimit, this.#timeout), 'no answer', answer, 'idle');
   }
+}
+
+function checkNotGivingBack(vote: Vote): void {
+  if (vote.givingBack) throw new BusyError('it has yet to give back what it granted before');
 }

@@ -81,13 +81,16 @@ export class Votes {
     if (this.#votes.get(key) === vote) this.#votes.delete(key);
   }
 
-  /** Deletes votes for leases that have expired without a release, whenever the number of votes has doubled. */
+  /**
+   * Deletes votes for leases that have expired, whenever the number of votes has doubled. It also deletes those whose
+   * release hangs, or they would stay forever. No valid lease counts on them.
+   */
   #sweep(): void {
     if (this.#votes.size < this.#sweepAt) return;
     const now = clock.monotonic();
     for (const vote of this.#votes.values()) {
       const start = Math.max(vote.acquires.end, vote.lastExtension?.start ?? -Infinity);
-      if (start + vote.ttl <= now && !vote.givingBack) this.delete(vote);
+      if (start + vote.ttl <= now) this.delete(vote);
     }
     this.#sweepAt = this.#votes.size * 2 + 1;
   }

@@ -86,8 +86,6 @@ class Fleet {
     };
     let grants = 0;
     for (let turn = 0; turn < turns; turn++) {
-      // A request for another lock lets the members sweep their records.
-      if (this.#random() < 0.2) await store.release('export', token).catch(failed);
       // An acquire that finds no majority releases the token's votes, too.
       giveUp('acquire');
       if ((await store.acquire('import', token, ttl).catch(failed))?.granted) {

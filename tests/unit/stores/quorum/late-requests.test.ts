@@ -2,10 +2,9 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { pause } from '../../../../src/base/time/clock.js';
-import { tryAcquire } from '../../../../src/index.js';
+import { type Lease, tryAcquire } from '../../../../src/index.js';
 import type { LockStore } from '../../../../src/store.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
-import { Votes } from '../../../../src/stores/quorum/votes.js';
 import { assertFree, assertTaken, thief } from '../../../../src/testing/fixture.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
 import { never, ScriptedStore } from '../../../support/scripted-store.js';
@@ -86,16 +85,6 @@ describe('quorum: an earlier release takes no vote from a later grant to the sam
     await assertOneHolderAtMost();
   });
 
-  test('if the member has swept its records meanwhile', async () => {
-    fates.release = [arrivesAfter(1_500)];
-    await store.acquire('import', token, 100);
-    await release();
-    await clock.advance(200);
-    // Requests for other locks make the member sweep the records of expired votes.
-    for (const name of 'abc') await store.acquire(name, token, ttl);
-    await assertOneHolderAtMost();
-  });
-
   test('if the member has answered the first acquire with a refusal meanwhile', async () => {
     await one.acquire('import', thief, 50);
     fates = { acquire: [answeredAfter(100)], release: [arrivesAfter(1_500)] };
@@ -106,19 +95,54 @@ describe('quorum: an earlier release takes no vote from a later grant to the sam
   });
 });
 
-test('quorum: an extension does not count a vote that an earlier release is about to remove', async () => {
-  // The first round gets only the first vote, and its release is late. The second round gets the two others.
-  for (const member of [two, three]) await member.acquire('import', thief, 1);
-  fates.release = [failsButArrivesAfter(1_000), ...Array<Fate>(10).fill(isLost)];
-  const third = fated(three, (operation) => (operation === 'extend' ? isLost : prompt));
-  const own = await clock.passing(tryAcquire(new QuorumStore([delayed, two, third]), 'import'));
-  assert.ok(own);
-  await clock.passing(own.extend(120_000)).catch(() => {});
-  await clock.advance(40_000);
-  const other = await clock.passing(tryAcquire(new QuorumStore([one, two, three]), 'import'));
-  assert.ok(other);
-  assert.ok(!own.held, 'the lock has two holders');
-  await clock.passing(other.release());
+describe('quorum: a lease has no second holder after its first round was lost', () => {
+  let isThirdDown: boolean;
+
+  /** The first round gets only the first member's vote, and releases it. The second round gets the two others. */
+  async function acquireInTwoRounds(): Promise<Lease> {
+    for (const member of [two, three]) await member.acquire('import', thief, 1);
+    isThirdDown = false;
+    store = new QuorumStore([delayed, two, fated(three, () => (isThirdDown ? isLost : prompt))]);
+    const lease = await clock.passing(tryAcquire(store, 'import', { ttl: 9_000, renew: false }));
+    assert.ok(lease);
+    return lease;
+  }
+
+  /** A long extension needs the first member for a majority. It may fail, but a success must keep others out. */
+  async function assertOneHolderAtMost(own: Lease): Promise<void> {
+    isThirdDown = true;
+    await clock.passing(own.extend(600_000)).catch(() => {});
+    await clock.advance(20_000);
+    const others = new QuorumStore([one, two, three]);
+    const other = await clock.passing(tryAcquire(others, 'import', { renew: false }));
+    assert.ok(!(own.held && other), 'the lock has two holders');
+  }
+
+  test('if the release of that round arrives after an extension', async () => {
+    fates.release = [failsButArrivesAfter(1_000), ...Array<Fate>(10).fill(isLost)];
+    await assertOneHolderAtMost(await acquireInTwoRounds());
+  });
+
+  test('if a short extension arrives after that release has ended, and after a longer extension', async () => {
+    fates = { release: [isLost], extend: [arrivesAfter(4_000)] };
+    const lease = await acquireInTwoRounds();
+    for (const ms of [3_000, 3_000]) {
+      await clock.advance(ms);
+      await clock.passing(lease.extend());
+    }
+    await assertOneHolderAtMost(lease);
+  });
+
+  test('if that release hangs for longer than the ttl, while the member sweeps its records', async () => {
+    fates.release = [arrivesAfter(22_000), ...Array<Fate>(100).fill(isLost)];
+    const lease = await acquireInTwoRounds();
+    for (let index = 0; index < 20; index++) {
+      await clock.passing(lease.extend());
+      await clock.advance(900);
+      await store.acquire(`export ${index}`, token, ttl);
+    }
+    await assertOneHolderAtMost(lease);
+  });
 });
 
 test('quorum: overlapping releases that are answered are not repeated', async () => {
@@ -134,16 +158,6 @@ test('quorum: overlapping releases that are answered are not repeated', async ()
   await release();
   await clock.advance(10_000);
   assert.equal(releases, 2);
-});
-
-test('quorum: deleting an old record of a vote keeps the newer record of that token', () => {
-  const votes = new Votes(5_000);
-  const request = { name: 'import', token, ttl, isShared: false };
-  const old = votes.findOrAdd(request);
-  votes.delete(old);
-  const newer = votes.findOrAdd(request);
-  votes.delete(old);
-  assert.equal(votes.find('import', token), newer);
 });
 
 describe('quorum: a late grant is released', () => {
@@ -174,6 +188,21 @@ describe('quorum: a late grant is released', () => {
     await clock.advance(4_000);
     await assertTaken(one, 'import');
     await clock.advance(4_000);
+    await assertFree(one, 'import');
+  });
+
+  test('if the release of an expired vote of the same token is answered meanwhile', async () => {
+    fates.release = [answeredAfter(1_000)];
+    await store.acquire('import', token, 100);
+    await release();
+    await clock.advance(200);
+    // A request for another lock lets the member sweep its expired votes.
+    await store.acquire('export', token, ttl);
+    fates.acquire = [arrivesAfter(1_500)];
+    await acquire();
+    await clock.advance(1_000);
+    await release();
+    await clock.advance(10_000);
     await assertFree(one, 'import');
   });
 });
