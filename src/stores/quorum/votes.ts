@@ -82,8 +82,8 @@ export class Votes {
   }
 
   /**
-   * Deletes votes for leases that have expired, whenever the number of votes has doubled. It also deletes those whose
-   * release hangs, or they would stay forever. No valid lease counts on them.
+   * Deletes votes for leases that have expired, whenever the number of votes has doubled. It does so even if their
+   * release has not ended, since a release that hangs would keep a vote forever.
    */
   #sweep(): void {
     if (this.#votes.size < this.#sweepAt) return;
