@@ -19,20 +19,16 @@ import {
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { thief } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';
+import {
+  arriveAfter,
+  type Fate,
+  fail,
+  hang,
+  loseReply,
+  type Operation,
+  pass,
+} from '../../support/fates.js';
 import { cut, never } from '../../support/scripted-store.js';
-
-type Operation = 'acquire' | 'extend' | 'release';
-/** Decides what becomes of a request. `send` passes it on to the server. */
-type Fate = <T>(send: () => Promise<T>) => Promise<T>;
-
-const pass: Fate = (send) => send();
-const fail: Fate = () => Promise.reject(cut);
-const hang: Fate = () => never;
-const loseReply: Fate = (send) => send().then(() => fail(send));
-const arriveAfter =
-  (ms: number): Fate =>
-  (send) =>
-    pause(ms).then(send);
 
 const clock = useFakeClock();
 let memory: MemoryStore;

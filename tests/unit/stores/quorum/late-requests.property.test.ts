@@ -13,29 +13,29 @@ import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 import { thief } from '../../../../src/testing/fixture.js';
 import { randomFrom } from '../../../simulation/world.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
-import { checkCases } from '../../../support/properties.js';
 import {
-  answeredAfter,
-  arrivesAfter,
+  arriveAfter,
   type Fate,
-  failsButArrivesAfter,
-  fated,
-  isLost,
-  prompt,
-} from './members.js';
+  fail,
+  failButArriveAfter,
+  pass,
+  replyAfter,
+} from '../../../support/fates.js';
+import { checkCases } from '../../../support/properties.js';
+import { fated } from './members.js';
 
 const clock = useFakeClock();
 const ttl = 3_600_000;
 /** How often each process asks for the lock. */
 const turns = 12;
 
-const delays = [arrivesAfter(100), arrivesAfter(1_500), answeredAfter(100)];
+const delays = [arriveAfter(100), arriveAfter(1_500), replyAfter(100)];
 /** A request that has failed arrives within the store's `timeout`, or never. Other delays may be longer. */
 const failures = [
-  answeredAfter(defaults.timeout / 2),
-  isLost,
-  ...[0, 300, defaults.timeout - 1].map(failsButArrivesAfter),
-  arrivesAfter(defaults.timeout + 1_000),
+  replyAfter(defaults.timeout / 2),
+  fail,
+  ...[0, 300, defaults.timeout - 1].map(failButArriveAfter),
+  arriveAfter(defaults.timeout + 1_000),
 ];
 
 /** Three members, and the processes that use them. */
@@ -50,11 +50,14 @@ class Fleet {
   readonly #members = [0, 1, 2].map((index) => this.#member(index));
   /** When each member last carried out an extension. */
   readonly #extendedAt = [-Infinity, -Infinity, -Infinity];
-  /** The tokens that have the lock, and when their last successful extension began. A vote that it has missed ends early. */
+  /**
+   * The tokens that have the lock, and when their last successful extension began. A member that has missed that
+   * extension does not count, since its vote would expire before the lease.
+   */
   readonly #holders = new Map<string, number>();
   /** Each case has only a few kinds of trouble, so that the same ones often meet. */
   readonly #troubles: Fate[];
-  /** Whether only the first member has trouble. The others then answer before it, and the calls follow each other fast. */
+  /** Whether these troubles hit only the first member. The others then answer first, and calls follow quickly. */
   readonly #isOneInTrouble: boolean;
 
   constructor(random: () => number) {
@@ -107,8 +110,9 @@ class Fleet {
 
   #fateAt(index: number, operation: string): Fate {
     const isSpared = (index > 0 && this.#isOneInTrouble) || this.#random() < 0.2;
-    if (index === 2 && operation === 'extend' && this.#random() < 0.5) return isLost;
-    return isSpared ? prompt : this.#pick(this.#troubles);
+    // The third member often misses an extension, which then needs the first member for a majority.
+    if (index === 2 && operation === 'extend' && this.#random() < 0.5) return fail;
+    return isSpared ? pass : this.#pick(this.#troubles);
   }
 
   #member(index: number): LockStore {
@@ -163,7 +167,7 @@ class Fleet {
 async function play(seed: number): Promise<string> {
   clock.install();
   const random = randomFrom(seed);
-  // It chooses the quorum's pauses.
+  // The quorum chooses its pauses with `Math.random`.
   Math.random = random;
   const fleet = new Fleet(random);
   const tokens = [...(random() < 0.9 ? 'a' : 'ab')].map((digit) => digit.repeat(32));

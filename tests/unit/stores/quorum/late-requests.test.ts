@@ -7,19 +7,17 @@ import type { LockStore } from '../../../../src/store.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 import { assertFree, assertTaken, thief } from '../../../../src/testing/fixture.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
-import { never, ScriptedStore } from '../../../support/scripted-store.js';
 import {
-  answeredAfter,
-  arrivesAfter,
+  arriveAfter,
   type Fate,
-  failsButArrivesAfter,
-  fated,
-  isLost,
-  memberIn,
-  memories,
-  prompt,
-  token,
-} from './members.js';
+  fail,
+  failButArriveAfter,
+  hang,
+  pass,
+  replyAfter,
+} from '../../../support/fates.js';
+import { ScriptedStore } from '../../../support/scripted-store.js';
+import { fated, memberIn, memories, token } from './members.js';
 
 const clock = useFakeClock();
 const ttl = 60_000;
@@ -34,7 +32,7 @@ let store: QuorumStore;
 beforeEach(() => {
   [one, two, three] = memories(3);
   fates = {};
-  delayed = fated(one, (operation) => fates[operation]?.shift() ?? prompt);
+  delayed = fated(one, (operation) => fates[operation]?.shift() ?? pass);
   store = new QuorumStore([delayed, two, three]);
 });
 
@@ -53,14 +51,14 @@ describe('quorum: an earlier release takes no vote from a later grant to the sam
   }
 
   test('if it has been answered, but will be repeated because of a slow acquire', async () => {
-    fates.acquire = [arrivesAfter(1_000)];
+    fates.acquire = [arriveAfter(1_000)];
     await acquire();
     await release();
     await assertOneHolderAtMost();
   });
 
   test('if a second release has overtaken it', async () => {
-    fates.release = [arrivesAfter(1_500)];
+    fates.release = [arriveAfter(1_500)];
     await acquire();
     await release();
     await release();
@@ -68,7 +66,7 @@ describe('quorum: an earlier release takes no vote from a later grant to the sam
   });
 
   test('if a second release has been answered before it is repeated', async () => {
-    fates.acquire = [isLost];
+    fates.acquire = [fail];
     await acquire();
     await release();
     await clock.advance(5_000);
@@ -77,7 +75,7 @@ describe('quorum: an earlier release takes no vote from a later grant to the sam
   });
 
   test('if it was sent while another release was in flight, which has been answered since', async () => {
-    fates.release = [arrivesAfter(100), arrivesAfter(1_500)];
+    fates.release = [arriveAfter(100), arriveAfter(1_500)];
     await acquire();
     await release();
     await release();
@@ -87,7 +85,7 @@ describe('quorum: an earlier release takes no vote from a later grant to the sam
 
   test('if the member has answered the first acquire with a refusal meanwhile', async () => {
     await one.acquire('import', thief, 50);
-    fates = { acquire: [answeredAfter(100)], release: [arrivesAfter(1_500)] };
+    fates = { acquire: [replyAfter(100)], release: [arriveAfter(1_500)] };
     await acquire();
     await release();
     await clock.advance(200);
@@ -102,7 +100,7 @@ describe('quorum: a lease has no second holder after its first round was lost', 
   async function acquireInTwoRounds(): Promise<Lease> {
     for (const member of [two, three]) await member.acquire('import', thief, 1);
     isThirdDown = false;
-    store = new QuorumStore([delayed, two, fated(three, () => (isThirdDown ? isLost : prompt))]);
+    store = new QuorumStore([delayed, two, fated(three, () => (isThirdDown ? fail : pass))]);
     const lease = await clock.passing(tryAcquire(store, 'import', { ttl: 9_000, renew: false }));
     assert.ok(lease);
     return lease;
@@ -119,12 +117,12 @@ describe('quorum: a lease has no second holder after its first round was lost', 
   }
 
   test('if the release of that round arrives after an extension', async () => {
-    fates.release = [failsButArrivesAfter(1_000), ...Array<Fate>(10).fill(isLost)];
+    fates.release = [failButArriveAfter(1_000), ...Array<Fate>(10).fill(fail)];
     await assertOneHolderAtMost(await acquireInTwoRounds());
   });
 
   test('if a short extension arrives after that release has ended, and after a longer extension', async () => {
-    fates = { release: [isLost], extend: [arrivesAfter(4_000)] };
+    fates = { release: [fail], extend: [arriveAfter(4_000)] };
     const lease = await acquireInTwoRounds();
     for (const ms of [3_000, 3_000]) {
       await clock.advance(ms);
@@ -134,7 +132,7 @@ describe('quorum: a lease has no second holder after its first round was lost', 
   });
 
   test('if that release hangs for longer than the ttl, while the member sweeps its records', async () => {
-    fates.release = [arrivesAfter(22_000), ...Array<Fate>(100).fill(isLost)];
+    fates.release = [arriveAfter(22_000), ...Array<Fate>(100).fill(fail)];
     const lease = await acquireInTwoRounds();
     for (let index = 0; index < 20; index++) {
       await clock.passing(lease.extend());
@@ -148,9 +146,9 @@ describe('quorum: a lease has no second holder after its first round was lost', 
 test('quorum: overlapping releases that are answered are not repeated', async () => {
   let releases = 0;
   const slow = fated(one, (operation) => {
-    if (operation !== 'release') return prompt;
+    if (operation !== 'release') return pass;
     releases += 1;
-    return arrivesAfter(100);
+    return arriveAfter(100);
   });
   store = new QuorumStore([slow, two, three]);
   await acquire();
@@ -172,17 +170,17 @@ describe('quorum: a late grant is released', () => {
   }
 
   test('if a repeated acquire has overtaken it, and was refused', async () => {
-    fates.acquire = [arrivesAfter(6_000)];
+    fates.acquire = [arriveAfter(6_000)];
     await assertNoVoteAfterTwoRequests();
   });
 
   test('if its request has failed, and an older refusal is read after the timeout', async () => {
-    fates.acquire = [failsButArrivesAfter(1_000), answeredAfter(5_500)];
+    fates.acquire = [failButArriveAfter(1_000), replyAfter(5_500)];
     await assertNoVoteAfterTwoRequests();
   });
 
   test('if its request has failed, and the member has a longer timeout than the quorum', async () => {
-    fates.acquire = [failsButArrivesAfter(3_000)];
+    fates.acquire = [failButArriveAfter(3_000)];
     store = new QuorumStore([delayed, memberIn('down', two), three], { timeout: 1_000 });
     await assert.rejects(acquire(), /no majority/);
     await clock.advance(4_000);
@@ -192,13 +190,13 @@ describe('quorum: a late grant is released', () => {
   });
 
   test('if the release of an expired vote of the same token is answered meanwhile', async () => {
-    fates.release = [answeredAfter(1_000)];
+    fates.release = [replyAfter(1_000)];
     await store.acquire('import', token, 100);
     await release();
     await clock.advance(200);
     // A request for another lock lets the member sweep its expired votes.
     await store.acquire('export', token, ttl);
-    fates.acquire = [arrivesAfter(1_500)];
+    fates.acquire = [arriveAfter(1_500)];
     await acquire();
     await clock.advance(1_000);
     await release();
@@ -234,7 +232,7 @@ describe('quorum: a member that has lost its vote', () => {
     sent = [];
     const counted = fated(delayed, (operation) => {
       sent.push(operation);
-      return prompt;
+      return pass;
     });
     store = new QuorumStore([counted, two, three]);
     for (const voter of [two, three]) await voter.acquire('import', token, ttl);
@@ -250,14 +248,14 @@ describe('quorum: a member that has lost its vote', () => {
   }
 
   test('regains it only for the shorter time if the lease has been shortened meanwhile', async () => {
-    fates.extend = [answeredAfter(100), isLost];
+    fates.extend = [replyAfter(100), fail];
     await extend(ttl);
     await extend(1_000);
     await assertVoteEndsAfterOneSecond();
   });
 
   test('does not regain it for the time of a longer extension that no majority has confirmed', async () => {
-    fates.extend = [answeredAfter(100), isLost];
+    fates.extend = [replyAfter(100), fail];
     await extend(1_000);
     await two.release('import', token);
     await assert.rejects(extend(ttl), /no majority/);
@@ -265,7 +263,7 @@ describe('quorum: a member that has lost its vote', () => {
   });
 
   test('is not asked for it again while an acquire is in flight', async () => {
-    fates.acquire = [() => never];
+    fates.acquire = [hang];
     await extend(ttl);
     await extend(ttl);
     await clock.advance(10_000);
@@ -273,14 +271,14 @@ describe('quorum: a member that has lost its vote', () => {
   });
 
   test('is not asked for it if less than a millisecond of the lease is left', async () => {
-    fates.extend = [answeredAfter(99.5)];
+    fates.extend = [replyAfter(99.5)];
     await extend(100);
     await clock.advance(10_000);
     assert.ok(!sent.includes('acquire'));
   });
 
   test('gets no extension after the release', async () => {
-    fates.acquire = [answeredAfter(100)];
+    fates.acquire = [replyAfter(100)];
     await extend(ttl);
     await extend(ttl);
     await release();

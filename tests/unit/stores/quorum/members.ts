@@ -3,6 +3,7 @@ import { pause } from '../../../../src/base/time/clock.js';
 import type { LockStore } from '../../../../src/store.js';
 import { MemoryStore } from '../../../../src/stores/memory/index.js';
 import { altered } from '../../../../src/testing/fixture.js';
+import type { Fate, Operation } from '../../../support/fates.js';
 import { cut, never } from '../../../support/scripted-store.js';
 
 export const token = 'a'.repeat(32);
@@ -47,32 +48,8 @@ export function memberIn(condition: Condition, memory: LockStore): LockStore {
   });
 }
 
-/** Decides what becomes of one request. `send` passes it on to the server. */
-export type Fate = <T>(send: () => Promise<T>) => Promise<T>;
-
-export const prompt: Fate = (send) => send();
-export const isLost: Fate = () => Promise.reject(cut);
-
-export function arrivesAfter(ms: number): Fate {
-  return (send) => pause(ms).then(send);
-}
-
-export function answeredAfter(ms: number): Fate {
-  return (send) => send().finally(() => pause(ms));
-}
-
-export function failsButArrivesAfter(ms: number): Fate {
-  return (send) => {
-    void (ms > 0 ? pause(ms).then(send) : send());
-    return Promise.reject(cut);
-  };
-}
-
 /** A member that asks `fateOf` what becomes of each request. */
-export function fated(
-  memory: LockStore,
-  fateOf: (operation: 'acquire' | 'extend' | 'release') => Fate,
-): LockStore {
+export function fated(memory: LockStore, fateOf: (operation: Operation) => Fate): LockStore {
   return altered(memory, {
     acquire: (...request) => fateOf('acquire')(() => memory.acquire(...request)),
     extend: (...request) => fateOf('extend')(() => memory.extend(...request)),
