@@ -7,7 +7,7 @@ export default {
   entryPoints: Object.values(subpaths).map((source) => `../${source}`),
   tsconfig: '../tsconfig.json',
   out: 'built',
-  plugin: ['./theme.js'],
+  plugin: ['./theme.js', './search.js'],
   theme: 'manual',
   router: 'manual',
   customCss: 'site.css',
