@@ -49,7 +49,8 @@ export async function giveBack(request: AbandonedRequest): Promise<void> {
     sleep = new Sleep(pause, 'idle');
     await sleep.over;
   }
-  // After a lease's failed release, no acquire is usually in flight, and the work begins here.
+  // If the caller is a lease whose release has failed, its acquires have usually ended. The loop above has then sent
+  // nothing, and the loop below sends the first release.
   await settled;
   const expiredAt = Math.max(begun, acquires.end) + ttl;
   for (const pause of pauses()) {
