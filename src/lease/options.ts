@@ -47,9 +47,9 @@ export interface LeaseOptions {
    */
   signal?: AbortSignal | undefined;
   /**
-   * How many leases may hold the lock at the same time, including this one. `Infinity`: any number, such as readers
-   * that only exclude a writer. A whole number, at least 1. While callers use different limits, the largest applies.
-   * Default: 1, which excludes everybody else.
+   * How many leases may hold the lock at the same time, including this one. A limit above 1 makes the lock a semaphore.
+   * `Infinity`: any number, such as readers that only exclude a writer. A whole number, at least 1. While callers use
+   * different limits, the largest applies. Default: 1, which excludes everybody else.
    */
   limit?: number | undefined;
 }

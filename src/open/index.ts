@@ -12,7 +12,7 @@ import { ambiguitiesOf, targetsOf } from './store-url.js';
 
 export type { OpenStoreOptions };
 
-/** A store that owns its client. `await using` closes it. */
+/** A store that owns its client. `await using` closes it at the end of the block. */
 export interface OpenedStore extends LockStore, AsyncDisposable {
   /**
    * Waits for the store's background work, and then closes the client. Each step takes at most `timeout`, and neither
@@ -31,10 +31,18 @@ export interface OpenedStore extends LockStore, AsyncDisposable {
  * Opens the store that `url` names, such as `redis://host` or `postgres://host/app`. Several URLs with commas between
  * them are a quorum. The store connects for its first request, so an application can start during an outage.
  *
+ * Close the store when you no longer need it: once it has connected, an open Redis store keeps the process alive, and
+ * so does one for Memcached or MongoDB. `await using` closes the store at the end of the block.
+ *
  * ```ts
- * await using store = await openStore(process.env.DLOCK_STORE);
- * await locked(store, 'import', runImport);
+ * {
+ *   await using store = await openStore(process.env.DLOCK_STORE);
+ *   await locked(store, 'import', (lease) => runImport(lease.signal));
+ * } // the store is closed here
  * ```
+ *
+ * A job of `schedule`, or a server, goes on after that block. For these, open the store with `const`, and call
+ * `store.close()` at shutdown.
  *
  * @throws TypeError or RangeError if the URL is undefined, empty or invalid, or an option is invalid; and an Error with
  * the install command if the client is missing or too old.

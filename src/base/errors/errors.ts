@@ -8,6 +8,7 @@ import { shown } from './shown.js';
 export interface DlockErrorOptions {
   /** The whole name of the lock. */
   readonly lock: string;
+  /** The error that has led to this one. */
   readonly cause?: unknown;
 }
 
@@ -27,6 +28,7 @@ export class DlockError extends Error {
   /** The first `code` among the causes, such as the client's `ECONNREFUSED`. Absent if they have none. */
   declare readonly causeCode?: string | number;
 
+  /** Creates an error with this `code`, about the lock that `options` names. */
   constructor(code: string, message: string, { lock, ...options }: DlockErrorOptions) {
     super(message, options);
     this.code = code;
@@ -88,6 +90,7 @@ export class StoreError extends DlockError {
   /** What the store was asked to do: `acquire`, `extend` or `release`. */
   readonly operation: Operation;
 
+  /** Creates the error for a request to a store that has failed. Its code is `ERR_DLOCK_STORE`. */
   constructor(message: string, options: DlockErrorOptions & { readonly operation: Operation }) {
     const { operation, ...rest } = options;
     super('ERR_DLOCK_STORE', message, rest);
@@ -107,9 +110,10 @@ export class LeaseLostError extends DlockError {
     brand(this, 'LeaseLostError');
   }
 
-  /** Undefined if the lease was released or handed over, rather than lost. */
+  /** Why the lease was lost. Undefined if it was released or handed over, rather than lost. */
   readonly reason: LossReason | undefined;
 
+  /** Creates the error for a lease that is no longer held. Its code is `ERR_DLOCK_LEASE_LOST`. */
   constructor(
     message: string,
     options: DlockErrorOptions & { readonly reason?: LossReason | undefined },
@@ -126,6 +130,7 @@ export class AcquireTimeoutError extends DlockError {
     brand(this, 'AcquireTimeoutError');
   }
 
+  /** Creates the error for a wait that has run out. Its code is `ERR_DLOCK_TIMEOUT`. */
   constructor(message: string, options: DlockErrorOptions) {
     super('ERR_DLOCK_TIMEOUT', message, options);
   }

@@ -62,7 +62,12 @@ export class DynamoStore implements LockStore {
   readonly #table: Table;
   readonly #locks: CasLocks;
 
-  /** @throws TypeError or RangeError for an unsupported client or invalid options. */
+  /**
+   * Creates a store in a table of DynamoDB. Create that table first, from the definition that `schema()` returns. The
+   * store never closes the client.
+   *
+   * @throws TypeError or RangeError for an unsupported client or invalid options.
+   */
   constructor(client: DynamoClient, options?: WithDurations<DynamoStoreOptions>) {
     const limits = { maxTtl: this.maxTtl, others: ['table'] };
     const { ttl, timeout, owner } = readOptions('DynamoStore', options, limits);

@@ -56,6 +56,8 @@ export class EtcdStore implements LockStore {
   readonly #watches: LockWatches;
 
   /**
+   * Creates a store on a cluster of etcd. It opens its own connections, which you need not close.
+   *
    * @param endpoints one or more URLs of the same cluster, such as `http://127.0.0.1:2379`.
    * @throws TypeError or RangeError for invalid endpoints or options.
    */

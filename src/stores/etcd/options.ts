@@ -10,6 +10,7 @@ import type { EtcdTls } from './transport.js';
 export interface EtcdStoreOptions extends KeyedStoreOptions {
   /** The user, if etcd requires authentication. Needs `password`. */
   user?: string | undefined;
+  /** The password of `user`. */
   password?: string | undefined;
   /** For endpoints with `https:`, such as a private certificate authority or a client certificate. */
   tls?: EtcdTls | undefined;

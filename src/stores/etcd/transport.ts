@@ -16,7 +16,9 @@ export interface EtcdTls {
   ca?: string | Uint8Array | undefined;
   /** The client certificate, if the server requires one. */
   cert?: string | Uint8Array | undefined;
+  /** The private key of `cert`. */
   key?: string | Uint8Array | undefined;
+  /** The passphrase of `key`, if the key is encrypted. */
   passphrase?: string | undefined;
   /** The name that the certificate of the server must have, instead of the host name of the endpoint. */
   servername?: string | undefined;

@@ -52,7 +52,12 @@ export class FileStore implements LockStore {
   readonly #locks: CasLocks;
   #firstBatch: Promise<void> | undefined;
 
-  /** @throws TypeError or RangeError for an invalid path or invalid options. */
+  /**
+   * Creates a store for the processes of one machine. It keeps its locks in `directory`, which must be on a local file
+   * system, and creates that directory on first use.
+   *
+   * @throws TypeError or RangeError for an invalid path or invalid options.
+   */
   constructor(directory: string, options?: WithDurations<FileStoreOptions>) {
     if (typeof directory !== 'string' || directory === '') {
       throw new TypeError(

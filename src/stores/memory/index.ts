@@ -34,7 +34,11 @@ export class MemoryStore implements LockStore {
   #fence = 0;
   readonly #nextFence = () => ++this.#fence;
 
-  /** @throws TypeError or RangeError for invalid options. */
+  /**
+   * Creates a store in the memory of this process. Its locks exclude only callers that use the same instance.
+   *
+   * @throws TypeError or RangeError for invalid options.
+   */
   constructor(options?: WithDurations<MemoryStoreOptions>) {
     const { ttl, timeout } = readOptions('MemoryStore', options);
     this.ttl = ttl;

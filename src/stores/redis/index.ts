@@ -28,7 +28,12 @@ export interface RedisStoreOptions extends KeyedStoreOptions {}
  * duplicate of the client open, which receives its wake-ups. With a function instead of a client, callers poll.
  */
 export class RedisStore extends RedisLocks {
-  /** @throws TypeError or RangeError for another client, or invalid options. */
+  /**
+   * Creates a store on a connected client of node-redis, or on a function that sends a command. The store never closes
+   * the client.
+   *
+   * @throws TypeError or RangeError for another client, or invalid options.
+   */
   constructor(client: RedisClient | RedisCommand, options?: WithDurations<RedisStoreOptions>) {
     const isFunction = typeof client === 'function';
     // Some clients of other databases are functions, too.
