@@ -29,6 +29,12 @@ export function outline(output = ''): string {
     .replace(/ +/g, ' ');
 }
 
+/** Replaces a part of a program, such as its placeholder for the work. Fails if the program has no such part. */
+export function edited(code: string, part: string, replacement: string): string {
+  assert.ok(code.includes(part), `the program has no ${part}`);
+  return code.replace(part, () => replacement);
+}
+
 export function assertPrinted(printed: string, expected: string | undefined): void {
   assert.equal(outline(printed), outline(expected));
 }
@@ -76,6 +82,19 @@ export class Project {
       printed: () => printed,
       /** What it has written to stderr. */
       logged: () => logged,
+      kill: (signal: NodeJS.Signals) => child.kill(signal),
+      /** Waits for the end of the program. The exit code is undefined if a signal has ended it. */
+      async exitCode(limit = 100_000) {
+        await eventually(`${file} ends`, () => child.stdout.readableEnded, limit);
+        return (await child).exitCode;
+      },
+      /** Waits until the program has written this to stdout or stderr. */
+      async says(text: string) {
+        const hasSaid = () => printed.includes(text) || logged.includes(text);
+        const hasEnded = () => child.stdout.readableEnded && child.stderr.readableEnded;
+        await eventually(`${file} says ${text}`, () => hasSaid() || hasEnded(), 100_000);
+        if (!hasSaid()) assert.fail(`${file} has ended: ${(await child).all}`);
+      },
       /** Waits until the program has printed so many lines. */
       async prints(lines: number) {
         const hasPrinted = () => printed.split('\n').length > lines;
