@@ -3,6 +3,8 @@
  * function may be called twice for the same hour. Between two calls Lambda freezes the machine: leases are not
  * renewed, and no timer runs.
  *
+ * Lambda repeats a call that throws or dies, but only twice. Set an on-failure destination to learn of a lost hour.
+ *
  * The locks are in DynamoDB, which a Lambda function can reach without a VPC. With any other store, the rest stays the
  * same.
  */
@@ -27,8 +29,8 @@ export async function handler({ time }: ScheduledEvent, context: Context): Promi
   const left = context.getRemainingTimeInMillis();
   // Stops the work a second before Lambda ends the call, so that there is time to release the lock.
   const deadline = AbortSignal.timeout(Math.max(left - 1_000, 0));
-  // The lease is longer than the call, so it needs no renewal.
-  const options = { ttl: left + 1_000, renew: false, signal: deadline };
+  // If the machine dies, the lock must be free before Lambda repeats the call a minute later.
+  const options = { ttl: '20s', signal: deadline };
   try {
     const outcome = await once(
       store,
@@ -37,7 +39,10 @@ export async function handler({ time }: ScheduledEvent, context: Context): Promi
       (lease) => work(time, lease, deadline),
       options,
     );
-    return outcome.ran ? 'imported' : outcome.reason;
+    if (outcome.ran) return 'imported';
+    if (outcome.reason === 'done') return 'done';
+    // The holder may still fail, or be importing another hour, so this call must be repeated.
+    throw new Error('Another call is importing');
   } finally {
     // If an attempt has failed, Dlock may still be releasing its lock in the background, which would freeze too.
     await settled(store, { wait: 1_000 });
@@ -48,6 +53,7 @@ export async function handler({ time }: ScheduledEvent, context: Context): Promi
 async function work(time: string, lease: Lease, deadline: AbortSignal): Promise<void> {
   const signal = AbortSignal.any([lease.signal, deadline]);
   const response = await fetch(`${process.env.ORDERS_URL}?hour=${time}`, { signal });
+  if (!response.ok) throw new Error(`The server of the orders answered ${response.status}`);
   const orders = await response.text();
   // After a freeze, `assertHeld` checks the clock, and throws even if no timer has fired yet.
   lease.assertHeld();

@@ -3,16 +3,20 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { after, test } from 'node:test';
+import { after, afterEach, test } from 'node:test';
 import { DynamoDB } from '@aws-sdk/client-dynamodb';
+import { acquire } from '../../src/api/acquire.js';
+import { periodLock } from '../../src/base/arguments/names.js';
+import { DynamoStore } from '../../src/stores/dynamodb/index.js';
 import { eventually } from '../../src/testing/fixture.js';
 import { startProxy } from '../../tests/support/proxy/proxy.js';
 import { localConfig, startDynamodb } from '../../tests/support/servers/dynamodb.js';
-import { forkWorker } from '../../tests/support/workers.js';
+import { ended, forkWorker } from '../../tests/support/workers.js';
 
 const server = await startDynamodb();
 const proxy = await startProxy(server.port);
 const client = new DynamoDB(localConfig(server.port));
+const store = new DynamoStore(client);
 await client.createTable({
   TableName: 'orders',
   BillingMode: 'PAY_PER_REQUEST',
@@ -49,6 +53,13 @@ after(() => {
   orders.closeAllConnections();
 });
 
+afterEach(async () => {
+  answer = undefined;
+  pending.length = 0;
+  // A killed machine leaves its lock behind.
+  await client.deleteItem({ TableName: 'dlock_locks', Key: { name: { S: 'import' } } });
+});
+
 async function startMachine() {
   const { port } = orders.address() as AddressInfo;
   const ordersUrl = `http://127.0.0.1:${port}/orders`;
@@ -58,14 +69,18 @@ async function startMachine() {
   after(() => machine.kill('SIGKILL'));
   await once(machine, 'message');
   return {
-    /** @param limit the time limit of the call, in milliseconds. */
-    async call(time: string, limit = 60_000): Promise<string> {
-      machine.send({ time, limit });
+    /** Calls the handler with the longest time limit that Lambda allows. */
+    async call(time: string): Promise<string> {
+      machine.send({ time, limit: 900_000 });
       const [result] = await once(machine, 'message');
       return result;
     },
     freeze: () => machine.kill('SIGSTOP'),
     thaw: () => machine.kill('SIGCONT'),
+    async kill() {
+      machine.kill('SIGKILL');
+      await ended(machine);
+    },
   };
 }
 
@@ -76,7 +91,7 @@ test('each hour is imported once, and a machine that is frozen between two calls
   const [one, two] = await Promise.all([startMachine(), startMachine()]);
   const first = one.call('2026-11-24T05:00:00Z');
   await ordersRequested();
-  assert.equal(await two.call('2026-11-24T05:00:00Z'), 'held');
+  assert.equal(await two.call('2026-11-24T05:00:00Z'), 'Error: Another call is importing');
   pending.shift()?.end('of five');
   assert.equal(await first, 'imported');
 
@@ -89,7 +104,6 @@ test('each hour is imported once, and a machine that is frozen between two calls
   one.thaw();
   answer = 'of seven';
   assert.equal(await one.call('2026-11-24T07:00:00Z'), 'imported');
-  answer = undefined;
   assert.equal(await imported('2026-11-24T05:00:00Z'), 'of five');
   assert.equal(await imported('2026-11-24T06:00:00Z'), 'of six');
   assert.equal(await imported('2026-11-24T07:00:00Z'), 'of seven');
@@ -98,15 +112,53 @@ test('each hour is imported once, and a machine that is frozen between two calls
 test('a machine that is frozen in the middle of a call writes nothing after it resumes', async () => {
   const time = '2026-11-24T08:00:00Z';
   const [one, two] = await Promise.all([startMachine(), startMachine()]);
-  const frozen = one.call(time, 7_000);
+  const frozen = one.call(time);
   await ordersRequested();
   one.freeze();
   answer = 'by the second';
-  const takesOver = async () => (await two.call(time)) === 'imported';
-  await eventually('another machine takes over', takesOver, 30_000);
-  answer = undefined;
+  // Lambda repeats a call after a minute.
+  await (await acquire(store, 'import', { wait: '1m' })).release();
+  assert.equal(await two.call(time), 'imported');
   pending.shift()?.end('by the first');
   one.thaw();
-  assert.match(await frozen, /^(LeaseLostError|TimeoutError)$/);
+  assert.match(await frozen, /^LeaseLostError/);
   assert.equal(await imported(time), 'by the second');
+});
+
+test('the locks of a killed machine expire before Lambda repeats the call', async () => {
+  const time = '2026-11-24T09:00:00Z';
+  const machine = await startMachine();
+  void machine.call(time);
+  await ordersRequested();
+  await machine.kill();
+  for (const name of ['import', periodLock('import', time)]) {
+    const attempt = await store.acquire(name, 'probe', 1_000);
+    assert.ok(!attempt.granted && Number(attempt.retryAfter) < 60_000, JSON.stringify(attempt));
+  }
+});
+
+test('a call fails while another hour is being imported, and its repetition imports its hour', async () => {
+  const [ten, eleven] = ['2026-11-24T10:00:00Z', '2026-11-24T11:00:00Z'];
+  const [one, two] = await Promise.all([startMachine(), startMachine()]);
+  const first = one.call(ten);
+  await ordersRequested();
+  assert.equal(await two.call(eleven), 'Error: Another call is importing');
+  pending.shift()?.end('of ten');
+  assert.equal(await first, 'imported');
+  answer = 'of eleven';
+  assert.equal(await two.call(eleven), 'imported');
+  assert.deepEqual([await imported(ten), await imported(eleven)], ['of ten', 'of eleven']);
+});
+
+test('an error page of the source is not stored, and the hour is not marked as done', async () => {
+  const time = '2026-11-24T12:00:00Z';
+  const machine = await startMachine();
+  const call = machine.call(time);
+  await ordersRequested();
+  pending.shift()?.writeHead(503).end('Service Unavailable');
+  assert.match(await call, /^Error: .* 503$/);
+  assert.equal(await imported(time), undefined);
+  answer = 'of twelve';
+  assert.equal(await machine.call(time), 'imported');
+  assert.equal(await imported(time), 'of twelve');
 });
