@@ -3,7 +3,7 @@
  * also records that the day is done. If the server dies before the commit, the database has neither, and the next
  * server writes the report.
  */
-import { once } from 'dlock-js';
+import { type Lease, once, type Run } from 'dlock-js';
 import type { MongoStore } from 'dlock-js/mongodb';
 import type { MongoClient } from 'mongodb';
 
@@ -21,7 +21,7 @@ export async function writeReport(
 ): Promise<'written' | 'held' | 'done'> {
   const database = client.db();
   const reports = database.collection<Report>('reports');
-  const outcome = await once(store, 'daily report', day, async ({ signal }, run) => {
+  const write = async ({ signal }: Lease, run: Run) => {
     // The slow part stays outside of the transaction, since it only reads.
     const orders = await database.collection('orders').find({ day }, { signal }).toArray();
     const total = orders.reduce((sum, { amount }) => sum + amount, 0);
@@ -31,6 +31,8 @@ export async function writeReport(
         await reports.insertOne({ _id: day, orders: orders.length, total }, { session });
       }),
     );
-  });
+  };
+  // The other servers must wait, even through an outage. Otherwise none of them is left to take over.
+  const outcome = await once(store, 'daily report', day, write, { wait: '1h', waitForStore: true });
   return outcome.ran ? 'written' : outcome.reason;
 }
