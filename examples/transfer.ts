@@ -5,18 +5,23 @@
  */
 import { acquireAll, type LockStore } from 'dlock-js';
 
-/** `write` must reject a fence that is smaller than the last one for that account. */
+/** `read` must reject an unknown account, and `write` a fence that is smaller than the last one for that account. */
 export interface Accounts {
   read(account: string): Promise<number>;
   write(account: string, balance: number, fence: number | undefined): Promise<void>;
 }
 
-/** If the process dies between the two writes, the transfer is half done. To repair that, keep a journal. */
+/**
+ * Transfers `amount` cents. The transfer is half done if the second write fails, or if the process dies or loses a lock
+ * between the two writes. To repair that, keep a journal.
+ */
 export async function transfer(
   store: LockStore,
   accounts: Accounts,
   { from, to, amount }: { from: string; to: string; amount: number },
 ): Promise<void> {
+  if (!Number.isSafeInteger(amount) || amount <= 0)
+    throw new RangeError('The amount must be a positive number of cents');
   const lockOf = (account: string) => `account ${account}`;
   await using leases = await acquireAll(store, [lockOf(from), lockOf(to)], { wait: 10_000 });
   const add = async (account: string, change: number) => {
@@ -26,6 +31,8 @@ export async function transfer(
     leases.assertHeld();
     await accounts.write(account, balance, leases.of(lockOf(account)).fence);
   };
+  // If the receiver is unknown, this fails before any money is taken.
+  await accounts.read(to);
   await add(from, -amount);
   await add(to, amount);
 }

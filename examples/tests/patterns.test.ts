@@ -51,7 +51,7 @@ describe('transfers between accounts', () => {
     const accounts: Accounts = {
       async read(account) {
         await sleep(2);
-        return balances.get(account) ?? 0;
+        return balances.get(account) ?? assert.fail(`There is no account ${account}`);
       },
       async write(account, balance, fence = NaN) {
         await sleep(2);
@@ -82,5 +82,23 @@ describe('transfers between accounts', () => {
     await assert.rejects(tooMuch, /not enough in account 1/);
     await transfer(store, accounts, { from: '1', to: '1', amount: 50 });
     assert.deepEqual(Object.fromEntries(balances), { 1: 100, 2: 100 });
+  });
+
+  test('no money is taken if the receiver is unknown', async () => {
+    const { balances, accounts } = open();
+    const [store] = twoStores();
+    const toNobody = transfer(store, accounts, { from: '1', to: '3', amount: 30 });
+    await assert.rejects(toNobody, /no account 3/);
+    assert.deepEqual(Object.fromEntries(balances), { 1: 100, 2: 100 });
+  });
+
+  test('no balance changes if the amount is not a positive whole number', async () => {
+    const { balances, accounts } = open();
+    const [store] = twoStores();
+    for (const amount of [-500, -1, 0, 0.5, NaN, Infinity]) {
+      const invalid = transfer(store, accounts, { from: '1', to: '2', amount });
+      await assert.rejects(invalid, RangeError);
+      assert.deepEqual(Object.fromEntries(balances), { 1: 100, 2: 100 }, `${amount}`);
+    }
   });
 });
