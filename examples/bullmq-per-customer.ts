@@ -16,7 +16,10 @@ export interface Orders {
   handle(order: string, signal: AbortSignal): Promise<void>;
 }
 
-/** Add one job for each order: `queue.add('turn', { customer }, { attempts: 5 })`. */
+/** These attempts outlast an outage of eight minutes. Without a backoff, a job would use them all up at once. */
+export const retries = { attempts: 10, backoff: { type: 'exponential', delay: 1_000 } };
+
+/** Add one job for each order: `queue.add('turn', { customer }, retries)`. */
 export function startWorker(
   store: LockStore,
   orders: Orders,

@@ -5,11 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Queue } from 'bullmq';
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
+import { openStore } from '../../src/open/index.js';
 import { RedisStore } from '../../src/stores/redis/index.js';
 import { IoredisStore } from '../../src/stores/redis/ioredis.js';
 import { eventually } from '../../src/testing/fixture.js';
-import { sharedRedis } from '../../tests/support/servers.js';
-import { type Orders, startWorker } from '../bullmq-per-customer.js';
+import { sharedRedis, startRedis } from '../../tests/support/servers.js';
+import { type Orders, retries, startWorker } from '../bullmq-per-customer.js';
 
 describe('the BullMQ worker', () => {
   test('handles the orders of each customer one at a time and in order, with two workers', async (t) => {
@@ -73,4 +74,45 @@ describe('the BullMQ worker', () => {
     for (const numbers of handled.values()) assert.deepEqual(numbers, [...'123456']);
     assert.deepEqual([...new Set(unexpected)], ['the first attempt fails']);
   });
+
+  for (const trouble of ['the store of the locks is down', 'the work throws']) {
+    test(`loses no job while ${trouble}`, async () => {
+      await using jobs = await startRedis();
+      await using locks = await startRedis();
+      await using store = await openStore(locks.url);
+      let isBroken = trouble === 'the work throws';
+      if (!isBroken) await locks.kill();
+      const handled: string[] = [];
+      const orders: Orders = {
+        next: async (customer) => customer,
+        async handle(order) {
+          if (isBroken) throw new Error('the warehouse is closed');
+          handled.push(order);
+        },
+      };
+      const connection = { url: jobs.url };
+      const queue = new Queue('orders', { connection });
+      const worker = startWorker(store, orders, connection);
+      try {
+        const customers = ['ann', 'bob', 'cleo'];
+        let failures = 0;
+        worker.on('failed', () => failures++);
+        for (const customer of customers) await queue.add('turn', { customer }, retries);
+        // Without a backoff, a job only comes to rest when it has no attempts left.
+        const isAtRest = async () =>
+          failures >= 2 * customers.length &&
+          (await queue.getJobCountByTypes('delayed', 'failed')) === customers.length;
+        await eventually('the jobs fail twice', isAtRest, 60_000);
+        assert.equal(await queue.getFailedCount(), 0);
+
+        if (isBroken) isBroken = false;
+        else await locks.restart();
+        await eventually('all is handled', () => handled.length === customers.length, 60_000);
+        assert.deepEqual(handled.sort(), customers);
+      } finally {
+        await worker.close();
+        await queue.close();
+      }
+    });
+  }
 });
