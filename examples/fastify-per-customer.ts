@@ -2,7 +2,7 @@
  * A web server that handles the orders of each customer one at a time, and the orders of different customers in
  * parallel, however many processes it runs in.
  */
-import { type Lease, type LockStore, locked } from 'dlock-js';
+import { type Lease, type LockStore, locked, StoreError } from 'dlock-js';
 import { type FastifyInstance, fastify } from 'fastify';
 
 /** Must stop when `signal` aborts, since the customer's next order may start then. */
@@ -13,12 +13,17 @@ export function buildServer(store: LockStore, placeOrder: PlaceOrder): FastifyIn
 
   server.post<{ Params: { id: string } }>('/customers/:id/orders', async (request, reply) => {
     const { id } = request.params;
-    // If the store fails, `locked` throws, and Fastify answers with 500. Only a held lock means 503.
     const body = (lease: Lease) => placeOrder(id, lease.signal);
-    const outcome = await locked(store, `customer ${id}`, body, { wait: 5_000 });
-    if (outcome.ran) return outcome.value;
-    reply.code(503).header('Retry-After', '5');
-    return { error: 'Another order of this customer is still being placed' };
+    try {
+      const outcome = await locked(store, `customer ${id}`, body, { wait: 5_000 });
+      if (outcome.ran) return outcome.value;
+      reply.code(409).header('Retry-After', '5');
+      return { error: 'Another order of this customer is still being placed' };
+    } catch (error) {
+      // Fastify would send the error's message to the client, and that may contain the address of the store.
+      console.error(error);
+      return reply.code(error instanceof StoreError ? 503 : 500).send();
+    }
   });
 
   return server;

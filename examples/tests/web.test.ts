@@ -5,6 +5,8 @@ import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createClient } from 'redis';
 import { tryAcquire } from '../../src/api/acquire.js';
+import { StoreError } from '../../src/base/errors/errors.js';
+import { openStore } from '../../src/open/index.js';
 import { FileStore } from '../../src/stores/file/index.js';
 import { MemoryStore } from '../../src/stores/memory/index.js';
 import { RedisStore } from '../../src/stores/redis/index.js';
@@ -52,16 +54,17 @@ describe('the server that handles the orders of a customer one at a time', {
     assert.deepEqual({ most, customers }, { most: 2, customers: ['42', '43'] });
   });
 
-  test('a request that has waited for too long gets 503 with Retry-After', async () => {
+  test('a request that has waited for too long gets 409 with Retry-After', async () => {
     const store = new MemoryStore();
     await using lease = await tryAcquire(store, 'customer 42');
     assert.ok(lease);
     const server = buildServer(store, () => assert.fail('this must not run'));
     const { statusCode, headers } = await server.inject().post('/customers/42/orders');
-    assert.deepEqual([statusCode, headers['retry-after']], [503, '5']);
+    assert.deepEqual([statusCode, headers['retry-after']], [409, '5']);
   });
 
-  test('an order is aborted when the lease is lost', async () => {
+  test('an order is aborted when the lease is lost', async (t) => {
+    t.mock.method(console, 'error', () => {});
     const directory = ownDirectory();
     const server = buildServer(new FileStore(directory, { ttl: 4_000 }), async (_, signal) => {
       await rm(directory, { recursive: true });
@@ -72,7 +75,18 @@ describe('the server that handles the orders of a customer one at a time', {
   });
 });
 
-test('a route handler keeps its connection when its file is reloaded', async () => {
+test('Fastify logs an outage of the store, and answers 503 without its address', async (t) => {
+  const log = t.mock.method(console, 'error', () => {});
+  await using redis = await startRedis();
+  await using store = await openStore(redis.url);
+  const server = buildServer(store, async () => ({}));
+  await redis.kill();
+  const { statusCode, body } = await server.inject().post('/customers/42/orders');
+  assert.deepEqual({ statusCode, body }, { statusCode: 503, body: '' });
+  assert.ok(log.mock.calls.some(({ arguments: [error] }) => error instanceof StoreError));
+});
+
+test('a route handler keeps its connection when its file is reloaded, and answers 503 in an outage', async (t) => {
   await using server = await startRedis();
   const before = process.env.DLOCK_STORE;
   process.env.DLOCK_STORE = server.url;
@@ -96,9 +110,18 @@ test('a route handler keeps its connection when its file is reloaded', async () 
       assert.deepEqual([reply.status, await reply.json()], [200, { rows: 42 }]);
       assert.equal(await count(), 1);
     }
-    await using lease = await tryAcquire(new RedisStore(own), 'report');
+    const lease = await tryAcquire(new RedisStore(own), 'report');
     assert.ok(lease);
     assert.equal((await post(4)).status, 409);
+    await lease.release();
+
+    const log = t.mock.method(console, 'error', () => {});
+    await server.kill();
+    const outage = await post(4);
+    assert.deepEqual([outage.status, await outage.json()], [503, { error: 'Try again later' }]);
+    assert.ok(log.mock.calls.some(({ arguments: [error] }) => error.code === 'ERR_DLOCK_STORE'));
+    await server.restart();
+    await eventually('it works again', async () => (await post(4)).status === 200);
   } finally {
     const { lockStore } = globalThis as { lockStore?: Promise<{ close(): Promise<void> }> };
     await (await lockStore)?.close();
