@@ -25,7 +25,7 @@ export function buildApp(store: LockStore, payments: Payments): Express {
     // If the client disconnects, the request stops waiting for the lock. A payment that has started is completed, and
     // the client's next request finds it.
     const disconnected = new AbortController();
-    response.once('close', () => disconnected.abort());
+    response.once('close', () => disconnected.abort(new Error('The client has disconnected')));
     const options = { wait: 10_000, signal: disconnected.signal };
 
     // `find` must run under the lock. Otherwise another server could be making the payment at the same time.
@@ -36,7 +36,7 @@ export function buildApp(store: LockStore, payments: Payments): Express {
       options,
     );
     if (outcome.ran) response.json(outcome.value);
-    else retryLater(response, 'This payment is still being made');
+    else retryLater(response, 409, 'This payment is still being made');
   });
 
   app.use(onError);
@@ -46,13 +46,14 @@ export function buildApp(store: LockStore, payments: Payments): Express {
 /**
  * Express 5 passes the errors of async handlers to this function. Its default handler would show them to the client.
  */
-const onError: ErrorRequestHandler = (error, _request, response, next) => {
-  if (response.destroyed) return; // the client has disconnected
+const onError: ErrorRequestHandler = (error, _request, response, _next) => {
+  console.error(error);
   // The store of the locks failed. The payment was not started, or its outcome is unknown.
-  if (error instanceof StoreError) retryLater(response, 'Payments cannot be made at the moment');
-  else next(error);
+  if (error instanceof StoreError) retryLater(response, 503, 'Payments are unavailable');
+  // Express sets `expose` for a client's mistake, such as malformed JSON.
+  else response.sendStatus(error.expose ? error.status : 500);
 };
 
-function retryLater(response: express.Response, error: string): void {
-  response.status(503).set('Retry-After', '5').json({ error });
+function retryLater(response: express.Response, status: number, error: string): void {
+  response.status(status).set('Retry-After', '5').json({ error });
 }

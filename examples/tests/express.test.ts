@@ -3,11 +3,14 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { after, describe, test } from 'node:test';
+import { after, afterEach, beforeEach, describe, mock, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { tryAcquire } from '../../src/api/acquire.js';
 import { subscribe } from '../../src/base/events.js';
+import { openStore } from '../../src/open/index.js';
 import { MemoryStore } from '../../src/stores/memory/index.js';
-import { altered, eventually } from '../../src/testing/fixture.js';
+import { eventually } from '../../src/testing/fixture.js';
+import { startRedis } from '../../tests/support/servers.js';
 import { buildApp, type Payments } from '../express-idempotent.js';
 import { twoStores } from './two-stores.js';
 
@@ -19,6 +22,15 @@ describe('idempotent payments', () => {
       server.closeAllConnections();
     }
   });
+
+  let logged = '';
+  beforeEach(() => {
+    logged = '';
+    mock.method(console, 'error', (error: unknown) => {
+      logged += `${error}\n`;
+    });
+  });
+  afterEach(() => mock.restoreAll());
 
   /** Starts an app on its own port, and returns its URL. */
   async function listen(...built: Parameters<typeof buildApp>): Promise<string> {
@@ -94,21 +106,52 @@ describe('idempotent payments', () => {
     assert.deepEqual(made, ['c']);
   });
 
-  test('an outage of the store means 503 with Retry-After, and any other error means 500', async (t) => {
-    t.mock.method(console, 'error', () => {}); // Express logs the error
+  test('a request that has waited for too long gets 409 with Retry-After', async () => {
+    const store = new MemoryStore();
+    await using lease = await tryAcquire(store, 'payment d');
+    assert.ok(lease);
+    const reply = await pay(await listen(store, sharedPayments().payments), 'd');
+    assert.deepEqual([reply.status, reply.headers.get('Retry-After')], [409, '5']);
+  });
+
+  test('an outage of the store is logged, and means 503 with Retry-After', async () => {
+    await using redis = await startRedis();
+    await using store = await openStore(redis.url);
+    await redis.kill();
+    const reply = await pay(await listen(store, sharedPayments().payments), 'd');
+    assert.deepEqual([reply.status, reply.headers.get('Retry-After')], [503, '5']);
+    assert.match(logged, /StoreError/);
+    assert.deepEqual(await reply.json(), { error: 'Payments are unavailable' });
+  });
+
+  test('a failed payment is logged, and means 500 without a stack', async () => {
+    const { payments } = sharedPayments(() => Promise.reject(new Error('the bank is closed')));
+    const reply = await pay(await listen(new MemoryStore(), payments), 'd');
+    assert.deepEqual([reply.status, reply.headers.get('Retry-After')], [500, null]);
+    assert.equal(await reply.text(), 'Internal Server Error');
+    assert.match(logged, /the bank is closed/);
+  });
+
+  test('a payment that fails after its client has disconnected is logged', async () => {
+    const hangUp = new AbortController();
     const { payments } = sharedPayments(async () => {
-      throw new Error('the bank is closed');
+      hangUp.abort();
+      await disconnected;
+      throw new Error('the card has expired');
     });
-    const failing = altered(new MemoryStore(), {
-      acquire: async () => {
-        throw new Error('connection refused');
-      },
+    const url = await listen(new MemoryStore(), payments);
+    const disconnected = new Promise((resolve) => {
+      servers.at(-1)?.once('request', (_request, response) => response.once('close', resolve));
     });
-    const outage = await pay(await listen(failing, payments), 'd');
-    assert.deepEqual([outage.status, outage.headers.get('Retry-After')], [503, '5']);
-    assert.doesNotMatch(await outage.text(), /refused/);
-    const fault = await pay(await listen(new MemoryStore(), payments), 'd');
-    assert.deepEqual([fault.status, fault.headers.get('Retry-After')], [500, null]);
+    await assert.rejects(pay(url, 'd', hangUp.signal), { name: 'AbortError' });
+    await eventually('the failure is logged', () => logged.includes('the card has expired'));
+  });
+
+  test('malformed JSON means 400 without a stack', async () => {
+    const url = await listen(new MemoryStore(), sharedPayments().payments);
+    const headers = { 'Content-Type': 'application/json', 'Idempotency-Key': 'd' };
+    const reply = await fetch(url, { method: 'POST', headers, body: '{"amount":' });
+    assert.deepEqual([reply.status, await reply.text()], [400, 'Bad Request']);
   });
 
   test('a request without a key is rejected', async () => {
