@@ -22,13 +22,17 @@ async function work(store: LockStore, name: string, shutdown: AbortSignal): Prom
     console.log(`${name}: working`);
     await doWork(AbortSignal.any([lease.signal, shutdown]));
   };
-  try {
-    // The option `signal` ends the wait for the lock. It does not stop the body, so the body gets the signal as well.
-    for (;;) await locked(store, name, body, { wait: Infinity, signal: shutdown });
-  } catch (error) {
-    // Stopped work may reject with the reason of the signal or with an AbortError.
-    if (!shutdown.aborted) throw error;
-    console.log(`${name}: stopped by ${error}`);
+  for (;;) {
+    try {
+      // The option `signal` ends the wait for the lock. It does not stop the body, so the body gets the signal as well.
+      await locked(store, name, body, { wait: Infinity, signal: shutdown });
+    } catch (error) {
+      // Stopped work may reject with the reason of the signal or with an AbortError.
+      if (shutdown.aborted) return console.log(`${name}: stopped by ${error}`);
+      // The store or the work has failed. Throwing would end the process in the middle of its other work.
+      console.error(error);
+      await sleep(1_000);
+    }
   }
 }
 

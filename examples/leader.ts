@@ -2,7 +2,8 @@
  * A consumer of a queue that may only run on one server at a time. One server leads and consumes, and the others stand
  * by. Start `npx tsx examples/leader.ts` in two terminals, and stop the leader: the other process takes over.
  */
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Lease, lead, settled } from 'dlock-js';
@@ -15,12 +16,17 @@ const store = new FileStore(join(directory, 'locks'), { ttl: 10_000 });
 const offset = join(directory, 'offset.txt');
 
 /** Handles one message after the other, until the process stops leading or shuts down. */
-async function consume({ signal, fence }: Lease): Promise<void> {
-  console.log(`${process.pid} leads, with fence ${fence}`);
+async function consume(lease: Lease): Promise<void> {
+  console.log(`${process.pid} leads, with fence ${lease.fence}`);
+  // Writing to `offset` directly would leave that file empty if the process died in the middle.
+  const draft = `${offset}.${process.pid}`;
   for (;;) {
-    const next = Number(await readFile(offset, 'utf8').catch(() => 0)) + 1;
-    await handle(next, signal);
-    await writeFile(offset, String(next));
+    const next = existsSync(offset) ? Number(await readFile(offset, 'utf8')) + 1 : 1;
+    await handle(next, lease.signal);
+    await writeFile(draft, String(next));
+    // A leader that was paused for longer than the ttl must not set the offset back.
+    lease.assertHeld();
+    await rename(draft, offset);
   }
 }
 

@@ -1,13 +1,18 @@
 /** The examples that run as programs. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { execa } from 'execa';
 import { tryAcquire } from '../../src/api/acquire.js';
 import { FileStore } from '../../src/stores/file/index.js';
 import { eventually } from '../../src/testing/fixture.js';
+import { edited, Project } from '../../tests/integration/docs/reader.js';
 import { compile } from '../../tests/support/workers.js';
 import { ownDirectory } from './two-stores.js';
+
+const sourceOf = (file: string) => readFile(new URL(`../${file}`, import.meta.url), 'utf8');
 
 test('on SIGTERM, a worker stops its work and its waits, and releases its leases', async () => {
   const directory = ownDirectory();
@@ -34,6 +39,33 @@ test('on SIGTERM, a worker stops its work and its waits, and releases its leases
   await using next = await tryAcquire(store, 'invoices');
   assert.ok(next);
   assert.equal(lease.held, true);
+});
+
+test('a worker logs that its store is down, and works when the store is back', async () => {
+  using project = new Project({}, 'examples');
+  await project.save('worker.mjs', await sourceOf('graceful-shutdown.ts'));
+  // This file is in the way of the store's directory.
+  await writeFile(join(project.folder, 'locks'), '');
+  const worker = project.start('worker.mjs');
+  await worker.says('StoreError');
+  await rm(join(project.folder, 'locks'));
+  await worker.says('invoices: working');
+  await worker.says('reports: working');
+  await worker.ends('SIGTERM');
+});
+
+test('a worker logs that one piece of work has failed, repeats it, and goes on with the other', async () => {
+  using project = new Project({}, 'examples');
+  const work = 'await sleep(60_000';
+  const failing = `if (calls++ === 0) throw new Error('the printer is on fire'); ${work}`;
+  const code = edited(await sourceOf('graceful-shutdown.ts'), work, failing);
+  await project.save('worker.mjs', `let calls = 0; ${code}`);
+  const worker = project.start('worker.mjs');
+  await worker.says('the printer is on fire');
+  await worker.prints(3);
+  await worker.ends('SIGTERM');
+  assert.equal(worker.printed().match(/: working$/gm)?.length, 3);
+  assert.equal(worker.printed().match(/: stopped by AbortError/g)?.length, 2);
 });
 
 test('one of two consumers leads; after SIGTERM, the other one continues where it stopped', async () => {
@@ -69,6 +101,32 @@ test('one of two consumers leads; after SIGTERM, the other one continues where i
     all,
     all.map((_, index) => index + 1),
   );
+});
+
+test('a leader that was paused for longer than the ttl does not set the offset back', async () => {
+  using project = new Project({}, 'examples');
+  const code = await sourceOf('leader.ts');
+  const handle = 'await handle(next, ';
+  // The pause comes at the worst moment: the message is handled, and the offset is not yet written.
+  const pausing = `${edited(code, handle, 'await handleAndPause(next, ')}
+    async function handleAndPause(message, signal) {
+      await handle(message, signal);
+      if (message === 1) process.kill(process.pid, 'SIGSTOP');
+    }`;
+  await project.save('pausing.mjs', edited(pausing, 'ttl: 10_000', 'ttl: 3_000'));
+  await project.save('consumer.mjs', code);
+  const first = project.start('pausing.mjs');
+  await first.says('message 1\n');
+  const second = project.start('consumer.mjs');
+  await second.says('message 3\n');
+  await second.ends('SIGTERM');
+  const offset = Number(await readFile(join(project.folder, 'consumer/offset.txt'), 'utf8'));
+
+  first.kill('SIGCONT');
+  const handled = () => first.printed().match(/(?<=message )\d+/g) ?? [];
+  await eventually('the first leads again', () => handled().length > 1, 60_000);
+  assert.deepEqual(handled().slice(0, 2).map(Number), [1, offset + 1]);
+  await first.ends('SIGTERM');
 });
 
 test('the hourly import gets its scheduled time, and finishes its run after SIGTERM', async () => {
