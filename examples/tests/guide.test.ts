@@ -1,10 +1,11 @@
 /** The Express server of docs/requests.md. The other pages of the guide are tested in tests/integration/docs. */
 import assert from 'node:assert/strict';
+import { createServer } from 'node:net';
 import { describe, test } from 'node:test';
 import { createClient } from 'redis';
 import { eventually } from '../../src/testing/fixture.js';
-import { Project, shown } from '../../tests/integration/docs/reader.js';
-import { onFreePort } from '../../tests/support/servers/ports.js';
+import { edited, Project, shown } from '../../tests/integration/docs/reader.js';
+import { listenOnFreePort, onFreePort } from '../../tests/support/servers/ports.js';
 import { startRedis } from '../../tests/support/servers.js';
 
 const page = 'docs/requests.md';
@@ -58,4 +59,28 @@ describe(page, { concurrency: true }, () => {
       await server.ends('SIGTERM');
     });
   }
+
+  test('an error of the work is logged, and means 500 without a stack', async () => {
+    using project = new Project({ DLOCK_STORE: 'memory:' }, 'examples');
+    const port = await onFreePort(async (free) => free);
+    const work = 'await sleep(3_000';
+    const failing = edited(program, work, `throw new Error('the bank is closed'); ${work}`);
+    await project.save('server.mjs', edited(failing, 'listen(3000', `listen(${port}, '127.0.0.1'`));
+    const server = project.start('server.mjs');
+    await server.prints(1);
+    const reply = await fetch(`http://127.0.0.1:${port}/charge/42`, { method: 'POST' });
+    assert.deepEqual([reply.status, await reply.text()], [500, 'Internal Server Error']);
+    await server.says('the bank is closed');
+  });
+
+  test('the server fails if its port is taken', async (t) => {
+    const other = createServer();
+    const port = await listenOnFreePort(other);
+    t.after(() => other.close());
+    using project = new Project({ DLOCK_STORE: 'memory:' }, 'examples');
+    await project.save('server.mjs', edited(program, 'listen(3000', `listen(${port}, '127.0.0.1'`));
+    const server = project.start('server.mjs');
+    assert.deepEqual([await server.exitCode(), server.printed()], [1, '']);
+    assert.match(server.logged(), /EADDRINUSE/);
+  });
 });
