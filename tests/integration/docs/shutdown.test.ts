@@ -4,6 +4,7 @@ import { describe, test } from 'node:test';
 import { createClient } from 'redis';
 import { eventually } from '../../../src/testing/fixture.js';
 import { relocated } from '../../support/documents.js';
+import { passOn, startProxy } from '../../support/proxy/proxy.js';
 import { startRedis } from '../../support/servers.js';
 import { edited, Project, shown } from './reader.js';
 
@@ -49,6 +50,22 @@ describe(page, { concurrency: true }, () => {
       assert.deepEqual(await Promise.all(exits), [0, 0]);
     });
   }
+
+  test('a standby exits on SIGTERM while the handshake of its connection for wake-ups hangs', async () => {
+    await using redis = await startRedis();
+    let [connections, isHanging] = [0, false];
+    await using proxy = await startProxy(redis.port, (link) => {
+      if (++connections <= 2) passOn(link);
+      else link.client.once('data', () => (isHanging = true));
+    });
+    using project = new Project({});
+    await saveWorker(project, proxy.port);
+    await project.start('worker.mjs').says('working');
+    const standby = project.start('worker.mjs');
+    await eventually('the handshake has begun', () => isHanging, 100_000);
+    standby.kill('SIGTERM');
+    assert.equal(await standby.exitCode(30_000), 0);
+  });
 
   test('a standby outlasts an outage, and then takes over', async () => {
     await using redis = await startRedis();
