@@ -3,7 +3,6 @@
  * alone: with the options from the manual, a client ends any connection that has been silent for three seconds.
  */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { connect } from 'node:net';
 import { after, before, describe, test } from 'node:test';
 import { type StoreError, tryAcquire } from 'dlock-js';
@@ -42,15 +41,13 @@ function openSql(create: unknown, port: number, options: object = {}) {
 
 /** The options from the manual that end silent connections. */
 const versions = [
-  ['postgres.js 3', postgres, 'socket', { idle_timeout: 2, socket }],
+  ['postgres.js 3', postgres, 'socket', { idle_timeout: 2, fetch_types: false, socket }],
   ['postgres.js 4', postgres4, 'query_timeout', { query_timeout: 3, cancel_timeout: 1 }],
 ] as const;
 
-async function socket({ host: [host], port: [port] }: { host: string[]; port: number[] }) {
+function socket({ host: [host], port: [port] }: { host: string[]; port: number[] }) {
   const socket = connect(Number(port), host);
-  socket.setTimeout(3_000, () => socket.destroy());
-  await once(socket, 'connect');
-  return socket;
+  return socket.setTimeout(3_000, () => socket.destroy());
 }
 
 function openKnex(port: number) {
@@ -164,6 +161,19 @@ describe('postgres: a failover', { concurrency: true }, () => {
       await using proxy = await startProxy(ports()[1]);
       await using pool = openSql(create, proxy.port, options);
       await assertRecovers((options) => new PostgresStore(pool.client, options), proxy.silence);
+    });
+
+    test(`${name}: with the option ${remedy}, the pool recovers from refused connections`, async () => {
+      await using server = await startPostgres();
+      await ask(server.port, schema());
+      await using pool = openSql(create, server.port, options);
+      const store = new PostgresStore(pool.client);
+      await server.kill();
+      for (const lock of ['one', 'two']) {
+        await assert.rejects(tryAcquire(store, lock), { name: 'StoreError' });
+      }
+      await server.restart();
+      await assertComesBack(store, 'after the restart');
     });
 
     test(`${name}: the error suggests that option, or says that all connections are busy`, async () => {
