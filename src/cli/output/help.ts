@@ -73,7 +73,7 @@ A TIME is a number with a unit: 500ms, 30s, 5m, 1h, 7d. There are no months.
 
 Environment:
   DLOCK_STORE      the store, unless --store is given; dlock never prints a
-                   password in it
+                   percent-encoded password in it
   DLOCK_OWNER      what --status shows for this run, or "off"; default: the host
                    name and the process id
 The command also gets these variables:
