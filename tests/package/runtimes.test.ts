@@ -53,7 +53,7 @@ const outputs = {
   'README.md': ['imported'],
   'docs/installing.md': ['imported'],
   'docs/once.md': ['imported'],
-  'docs/schedule.md': ['', 'nothing is left to migrate'],
+  'docs/schedule.md': ['nothing is left to migrate'],
 };
 
 for (const [name, find] of Object.entries(runtimes)) {
