@@ -20,6 +20,7 @@ export function buildServer(store: LockStore, placeOrder: PlaceOrder): FastifyIn
       reply.code(409).header('Retry-After', '5');
       return { error: 'Another order of this customer is still being placed' };
     } catch (error) {
+      if (Object(error).statusCode < 500) throw error; // the client's mistake
       // Fastify would send the error's message to the client, and that may contain the address of the store.
       console.error(error);
       return reply.code(error instanceof StoreError ? 503 : 500).send();

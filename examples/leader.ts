@@ -1,6 +1,8 @@
 /**
  * A consumer of a queue that may only run on one server at a time. One server leads and consumes, and the others stand
  * by. Start `npx tsx examples/leader.ts` in two terminals, and stop the leader: the other process takes over.
+ *
+ * If a message cannot be handled, the process exits with an error. Let systemd or Kubernetes restart it.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';

@@ -71,6 +71,9 @@ describe(page, { concurrency: true }, () => {
     const reply = await fetch(`http://127.0.0.1:${port}/charge/42`, { method: 'POST' });
     assert.deepEqual([reply.status, await reply.text()], [500, 'Internal Server Error']);
     await server.says('the bank is closed');
+    const malformed = await fetch(`http://127.0.0.1:${port}/charge/%E0`, { method: 'POST' });
+    assert.equal(malformed.status, 400);
+    assert.doesNotMatch(await malformed.text(), /URIError/);
   });
 
   test('the server fails if its port is taken', async (t) => {

@@ -86,6 +86,14 @@ test('Fastify logs an outage of the store, and answers 503 without its address',
   assert.ok(log.mock.calls.some(({ arguments: [error] }) => error instanceof StoreError));
 });
 
+test("Fastify keeps the status of a client's mistake", async () => {
+  await using store = await openStore('memory:');
+  const server = buildServer(store, () => {
+    throw Object.assign(new Error('no such article'), { statusCode: 404 });
+  });
+  assert.equal((await server.inject().post('/customers/42/orders')).statusCode, 404);
+});
+
 test('a route handler keeps its connection when its file is reloaded, and answers 503 in an outage', async (t) => {
   await using server = await startRedis();
   const before = process.env.DLOCK_STORE;

@@ -9,6 +9,8 @@ import { startRedis } from '../../tests/support/servers.js';
 const page = 'docs/requests.md';
 const recipe = shown(page, 'js').find((code) => code.includes('/webhook')) ?? '';
 const program = `${shown(page, 'ts')[0]}${recipe}`;
+/** More than Express accepts by default. */
+const data = 'x'.repeat(110_000);
 const placeholder = 'sleep(300, id, { signal })';
 
 /** Starts a server that prints when it begins an event, and when it has processed it. */
@@ -27,7 +29,7 @@ async function startServer(project: Project, { work = placeholder, ttl = '30s' }
     /** Resolves to the status of the reply. */
     async deliver(id: unknown): Promise<number> {
       const headers = { 'Content-Type': 'application/json' };
-      const request = { method: 'POST', headers, body: JSON.stringify({ id }) };
+      const request = { method: 'POST', headers, body: JSON.stringify({ id, data }) };
       const reply = await fetch(`http://127.0.0.1:${port}/webhook`, request);
       await reply.text();
       return reply.status;

@@ -1,4 +1,4 @@
-/** The program of docs/shutdown.md in an outage. code-blocks.test.ts runs it with a server that works. */
+/** How the manual's programs end in an outage. code-blocks.test.ts runs them with servers that work. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createClient } from 'redis';
@@ -79,4 +79,21 @@ describe(page, { concurrency: true }, () => {
     await standby.says('working');
     await standby.ends('SIGTERM');
   });
+});
+
+test('docs/stores/quorum.md: the program ends well although a member is down', async () => {
+  await using first = await startRedis();
+  await using second = await startRedis();
+  await using third = await startRedis();
+  await third.kill();
+  using project = new Project({});
+  const code = relocated(shown('docs/stores/quorum.md', 'ts')[0] ?? '', {
+    '127.0.0.1:6379': `127.0.0.1:${first.port}`,
+    '127.0.0.1:6380': `127.0.0.1:${second.port}`,
+    '127.0.0.1:6381': `127.0.0.1:${third.port}`,
+  });
+  await project.save('import.mjs', code);
+  const program = project.start('import.mjs');
+  await program.ends();
+  assert.equal(program.printed(), 'importing\n');
 });

@@ -45,7 +45,8 @@ const versions = [
   ['postgres.js 4', postgres4, 'query_timeout', { query_timeout: 3, cancel_timeout: 1 }],
 ] as const;
 
-function socket({ host: [host], port: [port] }: { host: string[]; port: number[] }) {
+async function socket({ host: [host], port: [port] }: { host: string[]; port: number[] }) {
+  await null;
   const socket = connect(Number(port), host);
   return socket.setTimeout(3_000, () => socket.destroy());
 }
