@@ -87,10 +87,6 @@ for (const [claim, check] of Object.entries(claims)) test(claim, check);
 test('the README says how much longer a free lock takes than with the peers', () => {
   const time = (row: string) => numberIn(table('One after another')(row, 'µs')[0]);
   const ratioTo = (peer: string) => time('dlock-js, ioredis') / time(peer);
-  assert.equal(
-    /([\d.]+) times as long as with redlock/.exec(why)?.[1],
-    ratioTo('redlock ').toFixed(1),
-  );
-  assert.match(why, /twice as long as with redis-semaphore/);
-  assert.equal(Math.round(ratioTo('redis-semaphore ')), 2);
+  const claimed = /([\d.]+) times as long as with redlock or\sredis-semaphore/.exec(why)?.[1];
+  for (const peer of peers) assert.equal(claimed, ratioTo(peer).toFixed(1), peer);
 });
