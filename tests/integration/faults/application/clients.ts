@@ -49,9 +49,16 @@ export const clients: Record<string, Client> = {
     group: 'other',
     async open(url) {
       const { createClientPool } = await import('redis');
-      const pool = createClientPool({ url }).on('error', ignore);
-      await pool.connect();
-      return [new RedisStore(pool, options), () => pool.destroy()];
+      // `destroy` misses a socket that is still connecting, which keeps a process alive without Dlock, too.
+      // The signal ends such a socket. Dlock opens no connection of its own for a pool.
+      const sockets = new AbortController();
+      const pool = createClientPool({ url, socket: { signal: sockets.signal } });
+      await pool.on('error', ignore).connect();
+      const end = () => {
+        pool.destroy();
+        sockets.abort();
+      };
+      return [new RedisStore(pool, options), end];
     },
   },
   'ioredis 6': { server: 'redis', group: 'other', open: over('ioredis 6') },
