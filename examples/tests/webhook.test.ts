@@ -97,7 +97,7 @@ test('an outage means 503, and failed work 500; a later delivery processes the e
   assert.deepEqual(await server.stop(), ['evt_a', 'evt_b']);
 });
 
-test('an event whose id is missing, empty or no string is not accepted', async () => {
+test('an event whose id is missing, empty or not a string is not accepted', async () => {
   using project = new Project({ DLOCK_STORE: 'memory:' }, 'examples');
   const server = await startServer(project);
   for (const id of [undefined, null, '', 42, {}]) {

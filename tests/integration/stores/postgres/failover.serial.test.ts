@@ -46,7 +46,7 @@ const versions = [
 ] as const;
 
 async function socket({ host: [host], port: [port] }: { host: string[]; port: number[] }) {
-  await null;
+  await null; // so that postgres.js listens before an error can occur
   const socket = connect(Number(port), host);
   return socket.setTimeout(3_000, () => socket.destroy());
 }
