@@ -10,16 +10,19 @@ const program = shown('docs/exactly-once.md', 'ts').find((code) => code.includes
 const pause =
   "console.log('paused'); await new Promise((resolve) => session.once('end', resolve));";
 
+/** The program, with `listeners` added to its pool. */
+function programOn(port: number, listeners: string): string {
+  const code = relocated(program, { '127.0.0.1:5432': `127.0.0.1:${port}` });
+  return edited(code, 'await using store', `${listeners} await using store`);
+}
+
 /** Kills PostgreSQL when the program has reached `place`. */
 async function killAt(place: string) {
   await using server = await startPostgres();
   using project = new Project({});
-  let code = relocated(program, { '127.0.0.1:5432': `127.0.0.1:${server.port}` });
-  const opening = 'await using store';
-  code = edited(
-    code,
-    opening,
-    `let session; db.$client.on('connect', (c) => (session = c)); ${opening}`,
+  const code = programOn(
+    server.port,
+    "let session; db.$client.on('connect', (c) => (session = c));",
   );
   await project.save('report.mjs', edited(code, place, `${pause} ${place}`));
   const report = project.start('report.mjs');
@@ -37,4 +40,18 @@ test('if the Drizzle program loses its connection in the transaction, once rejec
   const { logged } = await killAt('// Write the report here.');
   assert.doesNotMatch(logged, /Unhandled 'error' event/);
   assert.match(logged, /Failed query: rollback/);
+});
+
+test('the Drizzle program gives back a connection that fails at the start of the transaction', async () => {
+  await using server = await startPostgres();
+  using project = new Project({});
+  // This runs when the pool has lent the connection, and before Drizzle sends BEGIN.
+  const breaking = `
+    db.$client.on('acquire', (client) => client.query('SELECT pg_terminate_backend(pg_backend_pid())', () => {}));
+    process.on('exit', () => console.log('in use:', db.$client.totalCount - db.$client.idleCount));`;
+  await project.save('report.mjs', programOn(server.port, breaking));
+  const report = project.start('report.mjs');
+  await report.exitCode();
+  assert.match(report.logged(), /Failed query: begin/);
+  assert.equal(report.printed(), 'in use: 0\n');
 });
