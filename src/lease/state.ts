@@ -58,6 +58,8 @@ export class LeaseState implements LocalLease {
   #phase: 'held' | 'released' | 'handed over' | 'lost' = 'held';
   #isRenewed: boolean;
   #renewAt: Moment;
+  /** Until when the store may have been asked to keep the lease. An extension to an earlier time must shorten it. */
+  #askedUntil: Moment;
   /** The extension in flight. There is never more than one. */
   #extension: Promise<void> | undefined;
   /** Why the last extension failed, if it did. */
@@ -80,6 +82,7 @@ export class LeaseState implements LocalLease {
     this.request = request;
     this.ttl = request.ttl;
     this.deadline = deadlineOf(request.since, request.life);
+    this.#askedUntil = request.since + request.longestTtl;
     this.#isRenewed = isRenewed;
     this.#renewAt = this.#nextRenewal(request.since, request.life);
     this.#handle = handle;
@@ -231,8 +234,15 @@ export class LeaseState implements LocalLease {
     this.ttl = ttl;
     // If this fails, try again soon.
     this.#renewAt = start + ttl / 12;
+    // This compares `ttl`, since a renewal that `maxHold` has capped is not meant to shorten the lease.
+    const shortens = start + ttl < this.#askedUntil;
+    // A longer extension that has failed may still undo the shortening. The next renewal must then repeat it.
+    const shortensForGood = shortens && this.request.extensions.areOver;
+    this.#askedUntil = Math.max(this.#askedUntil, start + asked);
     try {
-      const ours = await this.request.extend(asked, timeout, undefined, this.#ownerToSend(start));
+      const keep = shortens ? undefined : { atLeast: asked };
+      const owner = this.#ownerToSend(start);
+      const ours = await this.request.extend(asked, { timeout, owner, keep });
       if (!ours && this.#phase === 'held') this.lose();
     } catch (error) {
       this.#extensionError = error;
@@ -240,6 +250,7 @@ export class LeaseState implements LocalLease {
     }
     this.assertHeld();
     this.#extensionError = undefined;
+    if (shortensForGood) this.#askedUntil = start + asked;
     this.deadline = deadlineOf(start, Math.min(life, asked));
     this.#renewAt = this.#nextRenewal(start, life);
     publish('renewed', this.request, (time) => ({ ttl: asked, latency: time - start }));

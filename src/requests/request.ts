@@ -5,6 +5,7 @@
 import { onAbort } from '../base/abort.js';
 import type { Operation, StoreError } from '../base/errors/errors.js';
 import { giveBack } from '../base/give-back.js';
+import { extendKeeping, type Keep } from '../base/keep.js';
 import { PendingExtensions, PendingRequests } from '../base/pending.js';
 import { clock, idlePause, type Moment, now, type TimerKind } from '../base/time/clock.js';
 import { TimeLimit } from '../base/time/time-limit.js';
@@ -39,6 +40,12 @@ interface AskOptions {
   readonly timer?: TimerKind;
 }
 
+interface ExtendOptions extends Pick<AskOptions, 'timeout' | 'signal'> {
+  readonly owner?: LeaseOwner | undefined;
+  /** Without `atLeast`, the extension sets the expiry, even to an earlier time. */
+  readonly keep?: Keep | undefined;
+}
+
 /** All requests to the store for one lock with one token. */
 export class LockRequest implements Lock {
   readonly store: LockStore;
@@ -57,7 +64,7 @@ export class LockRequest implements Lock {
   /** How long the lease certainly lives, counted from the request that was granted. */
   life: number;
   /** The longest life that the store may have given the lock, in milliseconds. */
-  #longestTtl: number;
+  longestTtl: number;
   /** Set once granted, if the store has fences. */
   fence: number | undefined = undefined;
   /** When the first acquire was sent; NaN before. */
@@ -72,6 +79,7 @@ export class LockRequest implements Lock {
   #stallsAt: Moment = NaN;
   /** Whether the lock is being given back. */
   #isAbandoned = false;
+  #isHandedOver = false;
   /** How many late grants have arrived while the lock was being given back. */
   #lateGrants = 0;
 
@@ -81,7 +89,7 @@ export class LockRequest implements Lock {
     this.token = token;
     this.ttl = terms.ttl;
     this.life = terms.ttl;
-    this.#longestTtl = terms.ttl;
+    this.longestTtl = terms.ttl;
     this.timeout = terms.timeout;
     this.limit = terms.limit ?? 1;
     this.patience = patience;
@@ -90,7 +98,7 @@ export class LockRequest implements Lock {
 
   /** For how long the lock may stay taken, in milliseconds, if a request that has failed is still carried out. */
   get longestLife(): number {
-    return this.#longestTtl + this.timeout;
+    return this.longestTtl + this.timeout;
   }
 
   /**
@@ -176,19 +184,25 @@ export class LockRequest implements Lock {
 
   async extend(
     ttl: number,
-    timeout?: number,
-    signal?: AbortSignal,
-    owner?: LeaseOwner,
+    { timeout, signal, owner, keep }: ExtendOptions = {},
   ): Promise<boolean> {
-    const answer = this.#extend(ttl, owner);
+    let hasFailed = false;
+    const isOutdated = () => hasFailed || this.#isHandedOver;
+    const answer = this.#extend(ttl, owner, keep && { ...keep, isOutdated });
     try {
       return await this.#ask('extend', () => answer, { timeout, signal });
     } catch (error) {
+      hasFailed = true;
       // The client may still send the extension after our time limit. So it stays pending until the client's own
-      // promise settles.
+      // promise settles. That also goes for an extension with `keep`, which a custom store does not get.
       this.extensions.add(ttl, new PendingRequests(this.timeout).add(answer));
       throw error;
     }
+  }
+
+  /** From now on, another process uses the token. It cannot know what this one still has to send. */
+  handOver(): void {
+    this.#isHandedOver = true;
   }
 
   /** @param heir the token of this process's next caller, for which a store with a queue reserves the lock. */
@@ -212,7 +226,7 @@ export class LockRequest implements Lock {
     const late = this.wasGranted ? timeout : 0;
     // The token may also have a place in the store's queue. If that place stays, the store later reserves the lock for
     // it, and other processes lose a second.
-    const ttl = Math.max(this.#longestTtl + late, patience);
+    const ttl = Math.max(this.longestTtl + late, patience);
     this.#isAbandoned = true;
     if (this.hasFailed || !acquires.isAnswered) addUnreleased(this);
     // A release in flight keeps the process alive, so that a short script frees its lock. That ends once the releases
@@ -290,12 +304,11 @@ export class LockRequest implements Lock {
     addUnreleased(this);
   }
 
-  async #extend(ttl: number, owner: LeaseOwner | undefined): Promise<boolean> {
-    this.#longestTtl = Math.max(this.#longestTtl, ttl);
+  async #extend(ttl: number, owner?: LeaseOwner, keep?: Keep): Promise<boolean> {
+    this.longestTtl = Math.max(this.longestTtl, ttl);
     const { store, name, token, limit } = this;
-    const answer = await (owner
-      ? store.extend(name, token, ttl, limit, owner)
-      : store.extend(name, token, ttl, limit));
+    const request = owner ? [name, token, ttl, limit, owner] : [name, token, ttl, limit];
+    const answer = await extendKeeping(store, request, keep);
     return expected(answer, answer);
   }
 

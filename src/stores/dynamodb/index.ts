@@ -7,6 +7,7 @@
 import { requirements } from '../../base/arguments/arguments.js';
 import { defaultTable } from '../../base/arguments/defaults.js';
 import type { WithDurations } from '../../base/arguments/duration.js';
+import { type Keep, markFollowsKeep } from '../../base/keep.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { CasLocks } from '../shared/cas/cas-locks.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
@@ -51,6 +52,10 @@ const tableName = /^([\w.-]{3,255}|arn:\S+:table\/[\w.-]+)$/;
  * ```
  */
 export class DynamoStore implements LockStore {
+  static {
+    markFollowsKeep(DynamoStore.prototype);
+  }
+
   readonly ttl: number;
   readonly timeout: number;
   readonly ownerLabel: string | boolean;
@@ -105,10 +110,18 @@ export class DynamoStore implements LockStore {
     name: string,
     token: string,
     ttl: number,
+    _limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean>;
+  extend(
+    name: string,
+    token: string,
+    ttl: number,
     _limit = 1,
     owner?: LeaseOwner,
+    keep?: Keep,
   ): Promise<boolean> {
-    return this.#locks.extend(name, token, ttl, owner);
+    return this.#locks.extend(name, token, ttl, owner, keep);
   }
 
   release(name: string, token: string, heir?: string): Promise<boolean> {

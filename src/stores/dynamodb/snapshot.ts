@@ -16,8 +16,14 @@ const day = 24 * 3_600_000;
 export async function findLock(table: Table, id: string): Promise<LockSnapshot> {
   const { state, now } = await table.read(id);
   const { lock, fence } = parseState(state);
-  const swap = (fence: number) => {
-    const next = JSON.stringify({ fence, holders: [...lock.holders], queue: [...lock.queue] });
+  const swap = (granted: number) => {
+    // Each write raises the last fence. If a state came back, a late copy of an earlier write would succeed on it.
+    const last = Math.max(granted, fence + 1);
+    const next = JSON.stringify({
+      fence: last,
+      holders: [...lock.holders],
+      queue: [...lock.queue],
+    });
     const all = [...lock.holders.values(), ...lock.queue.values()];
     const end = Math.max(now, ...all.map(({ end }) => end));
     return table.swap(id, state, next, Math.ceil((end + day) / 1_000));

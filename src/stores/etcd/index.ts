@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import type { WithDurations } from '../../base/arguments/duration.js';
 import { type ConnectionHints, combined } from '../../base/connection-hints.js';
+import { type Keep, markFollowsKeep } from '../../base/keep.js';
 import type { Attempt, LeaseOwner, LockStore, News } from '../../store.js';
 import { BusyError } from '../shared/busy.js';
 import { ownerRecord } from '../shared/owner.js';
@@ -37,6 +38,10 @@ const maxRounds = 10;
  * for, the store has one more connection, which wakes it.
  */
 export class EtcdStore implements LockStore {
+  static {
+    markFollowsKeep(EtcdStore.prototype);
+  }
+
   readonly ttl: number;
   readonly timeout: number;
   readonly ownerLabel: string | boolean;
@@ -111,17 +116,25 @@ export class EtcdStore implements LockStore {
     throw new BusyError('the lock changed hands each time it was asked for');
   }
 
+  extend(
+    name: string,
+    token: string,
+    ttl: number,
+    _limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean>;
   async extend(
     name: string,
     token: string,
     ttl: number,
     _limit = 1,
     owner?: LeaseOwner,
+    keep?: Keep,
   ): Promise<boolean> {
     checkMarkedRequest('extend', token, ttl);
     const claim = { keys: this.#keys(name), token };
     return this.#gateway.renew(ttl, () =>
-      this.#locks.extend(claim, ttl, ownerRecord(token, owner)),
+      this.#locks.extend(claim, ttl, ownerRecord(token, owner), keep),
     );
   }
 

@@ -1,4 +1,5 @@
 /** Takes, extends and releases locks. Each change of a lock is one transaction. */
+import type { Keep } from '../../base/keep.js';
 import { BusyError } from '../shared/busy.js';
 import { backupWaiterDelays, reservationTtl } from '../shared/queue-policy.js';
 import type { Json, Pair } from './answers.js';
@@ -25,6 +26,13 @@ export interface Access {
 
 /** The result of `take`: the fence of the grant, or the lock's key and value if another token has the lock. */
 export type Taken = { readonly fence: number } | { readonly held: Pair };
+
+/** A lock that the token holds: its etcd lease, the revision of its last change, and the recorded owner. */
+interface Held {
+  readonly lease: string;
+  readonly modRevision: number;
+  readonly owner: string | undefined;
+}
 
 export class Locks {
   readonly #access: Access;
@@ -89,22 +97,23 @@ export class Locks {
    * That transaction requires the revision that was just read. If its answer is lost, it may still take effect later,
    * until the revision changes. So the next extension writes the lock again, even if the ttl is right.
    */
-  async extend({ keys, token }: Claim, ttl: number, owner?: string): Promise<boolean> {
+  async extend(claim: Claim, ttl: number, owner?: string, keep?: Keep): Promise<boolean> {
+    const { keys, token } = claim;
     const { gateway, leases } = this.#access;
     const holder = `${keys.lock} ${token}`;
     const move = {};
     for (let round = 0; round < maxRounds; round++) {
       // Checked before the read: an earlier extension may end during the read, which then misses its change.
       const isMoving = this.#moving.has(holder);
-      const does = [operation.read(keys.lock), ...(owner ? [operation.read(keys.owner)] : [])];
-      const [[held] = [], [storedOwner] = []] = (await transact(gateway, { does }, 'repeatable'))
-        .results;
-      if (held?.value !== token || held.lease === undefined) return false;
+      const held = await this.#readHeld(claim, owner, keep);
+      if (!held) return false;
+      // The read may show a later extension, which a move would undo.
+      if (keep?.isOutdated?.()) return true;
       const granted = await leases.keepAlive(held.lease);
       // Either the lock has expired with its lease, or an earlier extension has just replaced the lease.
       if (granted === 0) continue;
       if (granted === leases.secondsFor(ttl) && !isMoving) {
-        this.#writeOwner(keys, owner, held.lease, storedOwner?.value);
+        this.#writeOwner(keys, owner, held.lease, held.owner);
         return true;
       }
       // From the grant on, the time of the new lease runs.
@@ -123,6 +132,29 @@ export class Locks {
       leases.revoke(lease);
     }
     throw new BusyError('the lock changed each time it was extended');
+  }
+
+  /**
+   * Reads the lock, and its owner if one is to be written. Resolves to undefined unless the token holds the lock.
+   *
+   * An adoption writes the lock as it reads it, so that a late move by the last holder fails.
+   */
+  async #readHeld({ keys, token }: Claim, owner?: string, keep?: Keep): Promise<Held | undefined> {
+    const isAdoption = keep !== undefined && !keep.atLeast;
+    const when = isAdoption ? [compare.value(keys.lock, token)] : [];
+    const read = isAdoption ? operation.replace(keys.lock, token) : operation.read(keys.lock);
+    const does = [read, ...(owner ? [operation.read(keys.owner)] : [])];
+    const { results, revision } = await transact(
+      this.#access.gateway,
+      { when, does },
+      'repeatable',
+    );
+    const [[held] = [], [storedOwner] = []] = results;
+    if (held?.value !== token || held.lease === undefined) return undefined;
+    // A key that was created after the ticket's grant belongs to a later one.
+    if (held.createRevision > (keep?.fence ?? Infinity)) return undefined;
+    const modRevision = isAdoption ? revision : held.modRevision;
+    return { lease: held.lease, modRevision, owner: storedOwner?.value };
   }
 
   /** Writes the owner in the background, unless it equals `stored`. If that fails, the next renewal writes it. */

@@ -7,6 +7,7 @@
 import type { WithDurations } from '../../base/arguments/duration.js';
 import { disposable } from '../../base/dispose.js';
 import { shown } from '../../base/errors/shown.js';
+import { type Keep, markFollowsKeep } from '../../base/keep.js';
 import type { Attempt, LeaseOwner, LockStore, News } from '../../store.js';
 import { CasLocks } from '../shared/cas/cas-locks.js';
 import { readOptions, type StoreOptions } from '../shared/options.js';
@@ -38,6 +39,10 @@ export interface FileStoreOptions extends StoreOptions {}
  * The file system must be local. The store creates the directory on first use, with access for its owner only.
  */
 export class FileStore implements LockStore {
+  static {
+    markFollowsKeep(FileStore.prototype);
+  }
+
   readonly ttl: number;
   readonly timeout: number;
   readonly ownerLabel: string | boolean;
@@ -96,10 +101,18 @@ export class FileStore implements LockStore {
     name: string,
     token: string,
     ttl: number,
+    _limit?: number,
+    owner?: LeaseOwner,
+  ): Promise<boolean>;
+  extend(
+    name: string,
+    token: string,
+    ttl: number,
     _limit = 1,
     owner?: LeaseOwner,
+    keep?: Keep,
   ): Promise<boolean> {
-    return this.#locks.extend(name, token, ttl, owner);
+    return this.#locks.extend(name, token, ttl, owner, keep);
   }
 
   release(name: string, token: string, heir?: string): Promise<boolean> {

@@ -5,6 +5,7 @@
  */
 
 import type { WithDurations } from '../../base/arguments/duration.js';
+import { type Keep, markFollowsKeep } from '../../base/keep.js';
 import { clock } from '../../base/time/clock.js';
 import type { Attempt, LockStore, News } from '../../store.js';
 import { QueuedLock } from '../shared/cas/queued-lock.js';
@@ -20,6 +21,10 @@ export interface MemoryStoreOptions extends StoreOptions {}
 
 /** Locks shared by all callers in one process that use the same instance. For tests and single servers. */
 export class MemoryStore implements LockStore {
+  static {
+    markFollowsKeep(MemoryStore.prototype);
+  }
+
   readonly ttl: number;
   readonly timeout: number;
   readonly ordered = true;
@@ -69,9 +74,17 @@ export class MemoryStore implements LockStore {
     return attempt;
   }
 
-  async extend(name: string, token: string, ttl: number): Promise<boolean> {
+  extend(name: string, token: string, ttl: number): Promise<boolean>;
+  async extend(
+    name: string,
+    token: string,
+    ttl: number,
+    _limit = 1,
+    _owner?: unknown,
+    keep?: Keep,
+  ): Promise<boolean> {
     checkRequest('extend', token, ttl);
-    return this.#locks[name]?.extend(token, ttl, clock.monotonic()) ?? false;
+    return this.#locks[name]?.extend(token, ttl, clock.monotonic(), undefined, keep) ?? false;
   }
 
   async release(name: string, token: string, heir?: string): Promise<boolean> {

@@ -48,7 +48,11 @@ export function takeIfFree(token: string, ttl: number, isWatched: boolean): obje
 }
 
 export function heldFor(token: string, ttl: number): object {
-  return { token: { $literal: token }, ends: { $add: ['$$NOW', ttl] } };
+  return { token: { $literal: token }, ends: endIn(ttl) };
+}
+
+export function endIn(ms: number): object {
+  return { $add: ['$$NOW', ms] };
 }
 
 /** Frees a lock. It is a plain update, since a pipeline would be slower. */

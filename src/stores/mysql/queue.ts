@@ -156,7 +156,7 @@ export class Queue {
     const view = viewOf(await this.#server.query(readQueue(this.#statements, request, since)));
     const { fence, freeFor, ahead, others, isAwaited, hasPlace, expired } = view;
     const ownPlace = hasPlace ? [place] : [];
-    if (fence > 0) return this.#granted(request, fence, ownPlace);
+    if (await this.#isGrantedAgain(request, fence)) return this.#granted(request, fence, ownPlace);
     const left = graceOfOthers(ahead) - freeFor;
     if (left <= 0) {
       const taken = await this.#take(request, others > 0);
@@ -172,6 +172,12 @@ export class Queue {
     if (ahead === 0 && expired > 0) this.#removeLater(request.id, request, [], 0);
     this.#places.set(place, placeAfterRefusal(known, view, retryAfter));
     return { granted: false, retryAfter, placeFor: 2 * patience, ahead };
+  }
+
+  /** Renews a lock that an earlier attempt of the token has taken, since the lease may count from this attempt. */
+  async #isGrantedAgain(request: HashedRequest, fence: number): Promise<boolean> {
+    if (fence === 0) return false;
+    return (await this.#server.run(this.#statements.extend(request, { atLeast: request.ttl }))) > 0;
   }
 
   /** Forgets what this store knows of a token. Returns whether the lock was reserved for it. */

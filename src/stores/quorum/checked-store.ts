@@ -1,5 +1,6 @@
 /** Sends requests to the store of a member, and checks its answers: a quorum may contain stores of the user's own. */
 import { disposerOf } from '../../base/dispose.js';
+import { extendKeeping, type Keep } from '../../base/keep.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { parseBoolean, unexpected } from '../shared/replies.js';
 import { Backlog } from './backlog.js';
@@ -40,12 +41,12 @@ export class CheckedStore {
     { name, token, isShared }: Subject,
     ttl: number,
     owner?: LeaseOwner,
+    keep?: Keep,
   ): Promise<boolean> {
     const limit = isShared ? Infinity : 1;
     const recordedOwner = this.#store.ownerLabel ? owner : undefined;
-    return parseBoolean(
-      await this.#backlog.send(() => this.#store.extend(name, token, ttl, limit, recordedOwner)),
-    );
+    const request = [name, token, ttl, limit, recordedOwner];
+    return parseBoolean(await this.#backlog.send(() => extendKeeping(this.#store, request, keep)));
   }
 
   async release({ name, token }: Subject): Promise<boolean> {

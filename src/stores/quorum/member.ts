@@ -8,6 +8,7 @@
 
 import { defaults } from '../../base/arguments/defaults.js';
 import { giveBack } from '../../base/give-back.js';
+import type { Keep } from '../../base/keep.js';
 import { PendingRequests } from '../../base/pending.js';
 import { clock } from '../../base/time/clock.js';
 import { within } from '../../base/time/time-limit.js';
@@ -63,14 +64,19 @@ export class Member {
    *
    * Like `acquire`, it rejects at once while the vote is being given back, as after a lost round.
    */
-  async extend(request: VoteRequest, timeLimit: number, owner?: LeaseOwner): Promise<boolean> {
+  async extend(
+    request: VoteRequest,
+    timeLimit: number,
+    owner?: LeaseOwner,
+    keep?: Keep,
+  ): Promise<boolean> {
     const { ttl } = request;
     const vote = this.#votes.findOrAdd(request);
     // This comes first, since it keeps the sweep from deleting the record of a lease that is still valid.
-    vote.lastExtension = { ttl, start: clock.monotonic() };
+    vote.lastExtension = { ttl, keep, start: clock.monotonic() };
     checkNotGivingBack(vote);
     const isCertain = vote.extensions.certainLife(ttl) === ttl;
-    const isHeld = await this.#within(timeLimit, this.#extend(vote, ttl, owner));
+    const isHeld = await this.#within(timeLimit, this.#extend(vote, ttl, owner, keep));
     if (isHeld && !isCertain) throw new Error('an earlier extension may still shorten its life');
     return isHeld;
   }
@@ -94,7 +100,7 @@ export class Member {
     const newest = vote.lastExtension;
     if (!newest || newest === extension || vote.givingBack) return;
     if (clock.monotonic() > newest.start + this.#timeout) return;
-    await this.#extend(vote, newest.ttl);
+    await this.#extend(vote, newest.ttl, undefined, newest.keep);
   }
 
   /** Repeats the release in the background if it fails, or if an acquire may arrive after it. */
@@ -135,8 +141,8 @@ export class Member {
     return answer;
   }
 
-  #extend(vote: Vote, ttl: number, owner?: LeaseOwner): Promise<boolean> {
-    const request = this.#store.extend(vote, ttl, owner);
+  #extend(vote: Vote, ttl: number, owner?: LeaseOwner, keep?: Keep): Promise<boolean> {
+    const request = this.#store.extend(vote, ttl, owner, keep);
     vote.extensions.add(ttl, new PendingRequests(this.#timeout).add(request));
     return request;
   }

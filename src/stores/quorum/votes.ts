@@ -1,5 +1,6 @@
 /** Keeps track of what one member may hold for the tokens of this process. */
 
+import type { Keep } from '../../base/keep.js';
 import { PendingExtensions, PendingRequests } from '../../base/pending.js';
 import { clock } from '../../base/time/clock.js';
 
@@ -10,6 +11,12 @@ export interface VoteRequest {
   readonly ttl: number;
   /** Whether any number of others may hold the lock, too. */
   readonly isShared: boolean;
+}
+
+interface Extension {
+  readonly ttl: number;
+  readonly keep: Keep | undefined;
+  readonly start: number;
 }
 
 /**
@@ -25,7 +32,7 @@ export interface Vote {
   readonly extensions: PendingExtensions;
   /** The longest ttl that was requested. */
   ttl: number;
-  lastExtension: { readonly ttl: number; readonly start: number } | undefined;
+  lastExtension: Extension | undefined;
   /** Whether the quorum's latest acquire with this token has failed. */
   isAbandoned: boolean;
   /**

@@ -1,4 +1,4 @@
-/** Cases about repeated requests: they must succeed again, and a repeated acquire must keep the expiry. */
+/** Cases about repeated requests: they must succeed again, and a repeated acquire must not shorten the lease. */
 import assert from 'node:assert/strict';
 import type { LockStore } from 'dlock-js';
 import { type Case, short } from '../fixture.js';
@@ -19,14 +19,14 @@ const shared: Acquire = async (store, lock, ttl) => {
 
 export const repeats: Case[] = [
   {
-    title: 'a repeated acquire by the holder keeps the expiry, even with a longer ttl',
+    title: 'a repeated acquire by the holder does not shorten the lease',
     essential: true,
     async run({ store, other, lock, step }) {
       for (const acquire of store.acquireShared ? [exclusive, shared] : [exclusive]) {
         await assertExpires({ other, lock, step }, async () => {
           assert.equal((await acquire(store, lock, short)).granted, true);
-          assert.equal((await acquire(store, lock, long)).granted, true);
-          assert.equal((await acquire(other, lock, long)).granted, true);
+          assert.equal((await acquire(store, lock, short)).granted, true);
+          assert.equal((await acquire(other, lock, 1)).granted, true);
         });
       }
     },

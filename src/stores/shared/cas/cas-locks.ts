@@ -3,6 +3,7 @@
  * whole state of a lock, lets {@link QueuedLock} apply a batch of operations, and writes the result by
  * compare-and-swap. If another process has changed the lock since, the operations start over.
  */
+import type { Keep } from '../../../base/keep.js';
 import { clock, pause } from '../../../base/time/clock.js';
 import type { Attempt, LeaseOwner } from '../../../store.js';
 import { BusyError } from '../busy.js';
@@ -88,10 +89,18 @@ export class CasLocks {
     return this.#operate(name, apply, request);
   }
 
-  async extend(name: string, token: string, ttl: number, owner?: LeaseOwner): Promise<boolean> {
+  async extend(
+    name: string,
+    token: string,
+    ttl: number,
+    owner?: LeaseOwner,
+    keep?: Keep,
+  ): Promise<boolean> {
     checkRequest('extend', token, ttl);
     const record = ownerRecord(token, owner);
-    return this.#operate(name, (lock, now) => lock.extend(token, Math.ceil(ttl), now, record));
+    return this.#operate(name, (lock, now) =>
+      lock.extend(token, Math.ceil(ttl), now, record, keep),
+    );
   }
 
   async release(name: string, token: string, heir?: string): Promise<boolean> {

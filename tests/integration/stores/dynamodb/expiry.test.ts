@@ -74,7 +74,7 @@ for (const [what, days, use] of uses) {
 test('dynamodb: until a released lock is deleted, it keeps a fence that is ahead of the clock', async () => {
   await store.acquire(lock, holder, minute);
   await store.release(lock, holder);
-  assert.deepEqual(await store.acquire(lock, holder, minute), { granted: true, fence: ahead + 2 });
+  assert.deepEqual(await store.acquire(lock, holder, minute), { granted: true, fence: ahead + 3 });
 });
 
 test('dynamodb: an attempt is refused if the unused lock that it has read is deleted and taken', async () => {

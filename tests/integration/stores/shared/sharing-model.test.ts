@@ -85,7 +85,7 @@ for (const [name, open] of Object.entries(stores)) {
         holders.set(token, { isAlone: limit === 1, fence: lastFence, ...times });
       } else if (attempt.granted) {
         // The lock was granted again, or anew if the lease had just expired.
-        if (own && own.until <= answered) own.gone = Math.max(own.gone, answered + ttl + vague);
+        if (own) own.gone = Math.max(own.gone, answered + ttl + vague);
         lastFence = Math.max(lastFence, Number(attempt.fence));
       } else {
         // The key of a shared lock may exist for a moment after the last lease has expired. Redis then refuses
