@@ -203,6 +203,8 @@ export class LockRequest implements Lock {
   /** From now on, another process uses the token. It cannot know what this one still has to send. */
   handOver(): void {
     this.#isHandedOver = true;
+    // A Proxy around a store may return a function for any property.
+    this.store.dlockReleases?.stop?.(this.name, this.token);
   }
 
   /** @param heir the token of this process's next caller, for which a store with a queue reserves the lock. */

@@ -2,11 +2,12 @@
  * One store of a quorum: limits the time of its answers, and releases the votes that failed or late requests leave in
  * that store.
  *
- * A token may ask for a lock several times, and a release removes whatever its token holds when it arrives. So no vote
- * counts while an earlier release of its token may still arrive.
+ * A token may ask for a lock several times, and a release or an extension changes whatever its token holds when it
+ * arrives. So no vote counts while an earlier request of its token may still remove or shorten it.
  */
 
 import { defaults } from '../../base/arguments/defaults.js';
+import { doneToken } from '../../base/arguments/names.js';
 import { giveBack } from '../../base/give-back.js';
 import type { Keep } from '../../base/keep.js';
 import { PendingRequests } from '../../base/pending.js';
@@ -31,13 +32,10 @@ export class Member {
     this.#votes = new Votes(this.#timeout);
   }
 
-  /**
-   * Rejects at once while a release of the same token is in flight, or may still be carried out late: it could undo
-   * this acquire.
-   */
+  /** Rejects at once if an earlier request of the same token could undo or shorten this acquire. */
   async acquire(request: VoteRequest, timeLimit: number): Promise<Attempt> {
     const vote = this.#votes.findOrAdd(request);
-    checkNotGivingBack(vote);
+    if (!isCertain(vote, request.ttl)) throw stillGivingBack();
     vote.isAbandoned = false;
     return this.#within(timeLimit, this.#acquire(vote, request.ttl));
   }
@@ -58,11 +56,8 @@ export class Member {
   }
 
   /**
-   * Extends the lease at this member. Rejects despite a success if an earlier extension may still shorten the lease.
-   * For example, a majority confirms an extension to 1 second, while the request to this member is delayed. If that
-   * request arrives after the next extension, to 60 seconds, the vote lasts for only 1 second.
-   *
-   * Like `acquire`, it rejects at once while the vote is being given back, as after a lost round.
+   * Extends the lease at this member. Rejects despite a success if an earlier request may still shorten the lease, and
+   * at once while the vote is being given back, as after a lost round.
    */
   async extend(
     request: VoteRequest,
@@ -72,12 +67,11 @@ export class Member {
   ): Promise<boolean> {
     const { ttl } = request;
     const vote = this.#votes.findOrAdd(request);
-    // This comes first, since it keeps the sweep from deleting the record of a lease that is still valid.
     vote.lastExtension = { ttl, keep, start: clock.monotonic() };
-    checkNotGivingBack(vote);
-    const isCertain = vote.extensions.certainLife(ttl) === ttl;
+    if (vote.givingBack) throw stillGivingBack();
+    const counts = isCertain(vote, ttl);
     const isHeld = await this.#within(timeLimit, this.#extend(vote, ttl, owner, keep));
-    if (isHeld && !isCertain) throw new Error('an earlier extension may still shorten its life');
+    if (isHeld && !counts) throw new Error('an earlier extension may still shorten its life');
     return isHeld;
   }
 
@@ -107,18 +101,27 @@ export class Member {
   async release(name: string, token: string, timeLimit: number): Promise<boolean> {
     // The ttl of an unknown vote counts as 0, so a failed release of it is repeated only once.
     const vote = this.#votes.findOrAdd({ name, token, ttl: 0, isShared: false });
+    vote.isHandedOver = false;
     const isAfterAcquires = vote.acquires.isOver;
     const answer = this.#within(timeLimit, this.#release(vote));
-    // The first release has already planned when to forget the vote.
-    if (vote.givingBack) return answer;
     const settle = () => (isAfterAcquires ? this.#forget(vote) : this.#giveBack(vote));
-    vote.givingBack = answer.then(settle, () => this.#giveBack(vote));
+    vote.givingBack ??= answer.then(settle, () => this.#giveBack(vote));
     return answer;
   }
 
-  /** Releases a vote that the member has granted to the token, or may still grant. Otherwise it sends nothing. */
+  /**
+   * Releases a vote that the member has granted to the token, or may still grant. Otherwise it sends nothing. All
+   * processes mark a finished period with the same token, so a mark stays: the release could remove another's.
+   */
   async undoAcquire(name: string, token: string, timeLimit: number): Promise<void> {
+    if (token === doneToken) return;
     if (this.#votes.find(name, token)) await this.release(name, token, timeLimit);
+  }
+
+  /** Ends the background releases of the token. The next holder may count this member's vote, and cannot know of them. */
+  handOver(name: string, token: string): void {
+    const vote = this.#votes.find(name, token);
+    if (vote) vote.isHandedOver = true;
   }
 
   watch(name: string, wake: () => void): Promise<AsyncDisposable> {
@@ -135,21 +138,21 @@ export class Member {
     const request = this.#store.acquire(vote, ttl);
     vote.acquires.add(request);
     const answer = await request;
-    // Most answers are refusals. Forget a refused vote, unless an acquire has failed or a request may still arrive.
-    const isSettled = vote.acquires.isAnswered && vote.extensions.areOver && !vote.givingBack;
-    if (!answer.granted && isSettled) this.#votes.delete(vote);
+    // Most answers are refusals. Forget a refused vote, unless an acquire has failed.
+    if (!answer.granted && vote.acquires.isAnswered) this.#votes.forget(vote);
     return answer;
   }
 
   #extend(vote: Vote, ttl: number, owner?: LeaseOwner, keep?: Keep): Promise<boolean> {
-    const request = this.#store.extend(vote, ttl, owner, keep);
-    vote.extensions.add(ttl, new PendingRequests(this.#timeout).add(request));
-    return request;
+    return this.#change(vote, ttl, this.#store.extend(vote, ttl, owner, keep));
   }
 
   #release(vote: Vote): Promise<boolean> {
-    const request = this.#store.release(vote);
-    vote.releases.add(request);
+    return this.#change(vote, 0, this.#store.release(vote));
+  }
+
+  #change(vote: Vote, ttl: number, request: Promise<boolean>): Promise<boolean> {
+    vote.changes.add(ttl, new PendingRequests(this.#timeout).add(request));
     return request;
   }
 
@@ -160,19 +163,21 @@ export class Member {
   async #giveBack(vote: Vote): Promise<void> {
     const { acquires, ttl } = vote;
     const release = async (pause: number) => {
+      if (vote.isHandedOver) return;
       if (clock.monotonic() < this.#quietUntil) throw new Error('the member is in trouble');
       this.#quietUntil = clock.monotonic() + pause / 2;
       await this.#within(pause, this.#release(vote));
       this.#quietUntil = 0;
     };
     await giveBack({ acquires, ttl, longestPause: this.#timeout, release });
-    await this.#forget(vote);
+    this.#forget(vote);
   }
 
-  /** Deletes the record of a vote once none of its releases can arrive any more. */
-  async #forget(vote: Vote): Promise<void> {
-    while (!vote.releases.isOver) await vote.releases.over();
-    this.#votes.delete(vote);
+  /** Called when the member sends no further release for the vote. */
+  #forget(vote: Vote): void {
+    vote.givingBack = undefined;
+    vote.lastExtension = undefined;
+    this.#votes.forget(vote);
   }
 
   /** Limits the wait for an answer. This timer does not keep the process alive, since the core's own timer does. */
@@ -181,6 +186,15 @@ export class Member {
   }
 }
 
-function checkNotGivingBack(vote: Vote): void {
-  if (vote.givingBack) throw new BusyError('it has yet to give back what it granted before');
+/**
+ * Whether no earlier request of this process can end the vote in less than `ttl`. For example, a majority confirms an
+ * extension to 1 second, while the request to this member is delayed. If that request arrives after the next extension,
+ * to 60 seconds, the vote lasts for only 1 second.
+ */
+function isCertain(vote: Vote, ttl: number): boolean {
+  return !vote.givingBack && vote.changes.certainLife(ttl) === ttl;
+}
+
+function stillGivingBack(): BusyError {
+  return new BusyError('it has yet to give back what it granted before');
 }

@@ -26,19 +26,18 @@ interface Extension {
 export interface Vote {
   readonly name: string;
   readonly token: string;
-  readonly isShared: boolean;
+  isShared: boolean;
   readonly acquires: PendingRequests;
-  readonly releases: PendingRequests;
-  readonly extensions: PendingExtensions;
+  /** The extensions and releases that may still arrive. A release counts as an extension to 0. */
+  readonly changes: PendingExtensions;
   /** The longest ttl that was requested. */
   ttl: number;
   lastExtension: Extension | undefined;
   /** Whether the quorum's latest acquire with this token has failed. */
   isAbandoned: boolean;
-  /**
-   * Set when the first release is sent. Resolves once the vote is released or its ttl has passed, and no acquire or
-   * release can still arrive.
-   */
+  /** Whether the lease was handed over, and this process has not released it since. */
+  isHandedOver: boolean;
+  /** Set from the first release on, for as long as the member may send another. */
   givingBack: Promise<void> | undefined;
 }
 
@@ -64,6 +63,8 @@ export class Votes {
     const known = this.find(name, token);
     if (known) {
       known.ttl = Math.max(known.ttl, ttl);
+      // A release does not say whether the lock is shared.
+      known.isShared ||= isShared;
       return known;
     }
     this.#sweep();
@@ -72,32 +73,31 @@ export class Votes {
       token,
       isShared,
       acquires: new PendingRequests(this.#timeout),
-      releases: new PendingRequests(this.#timeout),
-      extensions: new PendingExtensions(),
+      changes: new PendingExtensions(),
       ttl,
       lastExtension: undefined,
       isAbandoned: false,
+      isHandedOver: false,
       givingBack: undefined,
     };
     this.#votes.set(keyOf(name, token), vote);
     return vote;
   }
 
-  delete(vote: Vote): void {
+  /** Deletes the record, unless a request for it may still arrive. A later sweep then deletes it. */
+  forget(vote: Vote): void {
     const key = keyOf(vote.name, vote.token);
-    if (this.#votes.get(key) === vote) this.#votes.delete(key);
+    const isQuiet = !vote.givingBack && vote.acquires.isOver && vote.changes.areOver;
+    if (isQuiet && this.#votes.get(key) === vote) this.#votes.delete(key);
   }
 
-  /**
-   * Deletes votes for leases that have expired, whenever the number of votes has doubled. It does so even if their
-   * release has not ended, since a release that hangs would keep a vote forever.
-   */
+  /** Forgets the votes for leases that have expired, whenever the number of votes has doubled. */
   #sweep(): void {
     if (this.#votes.size < this.#sweepAt) return;
     const now = clock.monotonic();
     for (const vote of this.#votes.values()) {
       const start = Math.max(vote.acquires.end, vote.lastExtension?.start ?? -Infinity);
-      if (start + vote.ttl <= now) this.delete(vote);
+      if (start + vote.ttl <= now) this.forget(vote);
     }
     this.#sweepAt = this.#votes.size * 2 + 1;
   }
