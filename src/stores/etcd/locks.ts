@@ -69,7 +69,8 @@ export class Locks {
         return { fence: outcome.revision };
       }
       if (held?.value === token) {
-        leases.revoke(lease);
+        // If a proxy has repeated this very transaction, the lock has its lease.
+        if (held.lease !== lease) leases.revoke(lease);
         return { fence: held.modRevision };
       }
       expected = this.takeableAt(token, held);
@@ -99,7 +100,7 @@ export class Locks {
    */
   async extend(claim: Claim, ttl: number, owner?: string, keep?: Keep): Promise<boolean> {
     const { keys, token } = claim;
-    const { gateway, leases } = this.#access;
+    const { leases } = this.#access;
     const holder = `${keys.lock} ${token}`;
     const move = {};
     for (let round = 0; round < maxRounds; round++) {
@@ -118,20 +119,28 @@ export class Locks {
       }
       // From the grant on, the time of the new lease runs.
       this.#moving.set(holder, move);
-      const [lease, moved] = await leases.use(ttl, async (lease) => {
-        const when = [compare.modified(keys.lock, held.modRevision)];
-        const does = [operation.put(keys.lock, token, lease)];
-        return [lease, await transact(gateway, { when, does })] as const;
-      });
+      const lease = await leases.use(ttl, (lease) => this.#move(claim, held, lease));
       if (this.#moving.get(holder) === move) this.#moving.delete(holder);
-      if (moved.succeeded) {
+      if (lease) {
         leases.revoke(held.lease);
         this.#writeOwner(keys, owner, lease);
         return true;
       }
-      leases.revoke(lease);
     }
     throw new BusyError('the lock changed each time it was extended');
+  }
+
+  /** Moves the lock to `lease`, and resolves to that. If the lock has changed since it was read, revokes the lease. */
+  async #move({ keys, token }: Claim, held: Held, lease: string): Promise<string | undefined> {
+    const { succeeded, results } = await transact(this.#access.gateway, {
+      when: [compare.modified(keys.lock, held.modRevision)],
+      does: [operation.put(keys.lock, token, lease)],
+      otherwise: [operation.read(keys.lock)],
+    });
+    // If a proxy has repeated this very transaction, the lock has its lease.
+    if (succeeded || results[0]?.[0]?.lease === lease) return lease;
+    this.#access.leases.revoke(lease);
+    return undefined;
   }
 
   /**

@@ -30,7 +30,7 @@ type Mock = typeof test.mock;
 function contendedEtcd(mock: Mock, holderFor: (hasConditions: boolean) => string | undefined) {
   mock.method(LockWatches.prototype, 'isUp', () => true);
   mock.method(Gateway.prototype, 'call', async (path: string, body: Json) => {
-    if (path !== 'kv/txn') return { ID: '7', TTL: body.TTL, result: { ID: '7', TTL: '30' } };
+    if (path !== 'kv/txn') return { ID: '8', TTL: body.TTL, result: { ID: '7', TTL: '30' } };
     const { compare, success, failure } = body as Record<'compare' | 'success' | 'failure', Json[]>;
     const succeeded = compare.length === 0;
     const holder = holderFor(!succeeded);

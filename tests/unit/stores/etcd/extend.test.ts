@@ -40,8 +40,7 @@ class FakeEtcd {
     const header = { revision: `${this.revision + 1}` };
     const { revision, lease } = this;
     const kvs = [{ key: 'x', value: encode(this.holder), mod_revision: `${revision}`, lease }];
-    if (!put) return { header, succeeded, responses: [{ response_range: { kvs } }] };
-    if (!succeeded) return { header };
+    if (!put || !succeeded) return { header, succeeded, responses: [{ response_range: { kvs } }] };
     this.revision += 1;
     this.lease = put.lease;
     return { header, succeeded, responses: [{ response_put: {} }] };
