@@ -134,7 +134,11 @@ async function take(
 ): Promise<Holder[]> {
   const taken: Holder[] = [];
   for (const holder of holders) {
-    const replace = () => inspector.replace(name, holder, replacementTokenOf(holder));
+    const replacement = replacementTokenOf(holder);
+    // The client may have sent the request twice, so a refusal does not show that nothing has changed.
+    const replace = async () =>
+      (await inspector.replace(name, holder, replacement)) ||
+      (await inspector.read(name)).holders.some(({ token }) => token === replacement);
     if (isBroken(holder) || (await within(answerTime, 'no answer', replace()))) taken.push(holder);
   }
   return taken;
