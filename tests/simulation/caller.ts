@@ -1,18 +1,19 @@
 /** Runs the actions of a script that call the library, as the code of a user would. */
-import type { AcquireOptions, Lease, LeaseTicket } from '../../src/index.js';
+import { defaults } from '../../src/base/arguments/defaults.js';
+import type { AcquireOptions, Lease, LeaseTicket, Run } from '../../src/index.js';
+import { callStore } from './direct-calls.js';
 import { takeAll } from './group.js';
 import { must } from './invariants.js';
 import { lead } from './leader.js';
 import { bodyFailed, lapse, Program } from './program.js';
 import type { Action, Take } from './script.js';
-import { lock } from './server.js';
-import { type Call, limitHold, type TrackedLease } from './tracked-lease.js';
-
-const period = 'period';
+import { lock, period } from './server.js';
+import type { Call, TrackedLease } from './tracked-lease.js';
 
 type RunBody = Action & { do: 'locked' | 'once' };
+type HandOver = Action & { do: 'hand over' };
 
-/** How long an adopted lease is held, in milliseconds. */
+/** How long an adopted lease is held by default, in milliseconds. */
 const adoptedHold = 300;
 
 export class Caller extends Program {
@@ -21,6 +22,7 @@ export class Caller extends Program {
     if (action.do === 'take') return this.#take(action);
     if (action.do === 'take all') return takeAll(this, action);
     if (action.do === 'lead') return lead(this, action);
+    if (action.do === 'call store') return callStore(this, action);
     if (action.do === 'locked' || action.do === 'once') return this.#runBody(action);
     const tracked = this.leases.findLast(({ status }) => status === 'open');
     if (!tracked) return;
@@ -46,8 +48,8 @@ export class Caller extends Program {
     if (abortAfter !== undefined) this.process.later(abortAfter, () => controller.abort(reason));
     const limit = this.limitOf(action);
     const { timeout } = this.connection.store;
-    const { maxHold } = action;
-    const options = { ttl, renew, minHold: Math.min(action.minHold, ttl), maxHold, signal, limit };
+    const { minHold, maxHold } = action;
+    const options = { ttl, renew, minHold, maxHold, signal, limit };
     const call =
       wait === 0
         ? this.checker.call(this.process, 'tryAcquire', { within: timeout, limit })
@@ -68,8 +70,8 @@ export class Caller extends Program {
       }
       this.checker.served(call);
       const tracked = this.track(lease, limit, action.observed);
-      limitHold(tracked, maxHold);
-      tracked.lapse = options.minHold;
+      this.setTerms(tracked, ttl, maxHold);
+      tracked.lapse = minHold;
       this.later(action.hold, () => this.#end(tracked, action.end));
     });
   }
@@ -101,38 +103,37 @@ export class Caller extends Program {
   }
 
   async #release(tracked: TrackedLease, after: number): Promise<void> {
-    const { lease } = tracked;
+    const { lease, status, lapse: minHold } = tracked;
     const release = this.beginRelease(tracked, after);
     const ours = await lease.release({ after });
     this.endRelease(release, ours);
+    if (ours && status === 'open') this.checker.staysTaken(tracked, minHold);
     const isSame = (await lease.release()) === ours;
     must(isSame, 'release reports whether the lease was still held', 'the second time');
   }
 
   async #extend({ lease }: TrackedLease, ttl: number | undefined): Promise<void> {
+    if (ttl !== undefined) this.checker.asksFor(lease, ttl);
     const call = this.checker.call(this.process, 'extend');
     const errors = ['ERR_DLOCK_STORE', 'ERR_DLOCK_LEASE_LOST'];
     await this.allowErrors(call, errors, () => lease.extend(ttl));
   }
 
-  #handOver(
-    tracked: TrackedLease,
-    { delay, ttl }: Action & { do: 'hand over' },
-    other: Caller,
-  ): void {
+  #handOver(tracked: TrackedLease, action: HandOver, other: Caller): void {
     if (!this.isHeld(tracked)) return;
     tracked.status = 'handed over';
     this.checker.handedOver(tracked);
-    // The process that adopts the lease cannot know which requests the client of this one still holds back.
-    this.connection.limitDelays();
     const handedOver = tracked.lease.handOver();
     const { limit = 1 } = handedOver;
     must(limit === tracked.limit, 'a ticket has the limit of its lease', `${limit}`);
     const ticket = JSON.parse(JSON.stringify(handedOver));
-    other.later(delay, () => other.#adopt(ticket, tracked.limit, ttl));
+    other.later(action.delay, () => other.#adopt(ticket, tracked.limit, action));
   }
 
-  async #adopt(ticket: LeaseTicket, limit: number, ttl = ticket.ttl): Promise<void> {
+  async #adopt(ticket: LeaseTicket, limit: number, action: HandOver): Promise<void> {
+    const { ttl = ticket.ttl, hold = adoptedHold } = action;
+    // A ticket may have less than the lease's ttl, but only its adopter can mean to shorten the lease.
+    if (ttl < ticket.ttl) this.checker.asksFor(ticket, ttl);
     const call = this.checker.call(this.process, 'adopt', {
       within: this.connection.store.timeout,
     });
@@ -140,13 +141,14 @@ export class Caller extends Program {
       const adopting = this.process.core.adopt(this.connection.store, ticket, { ttl });
       const lease = await adopting.catch((error) => {
         // The ticket stays valid, so adopt it again with its own ttl.
-        if (ttl !== ticket.ttl) this.later(0, () => this.#adopt(ticket, limit));
+        if (ttl !== ticket.ttl)
+          this.later(0, () => this.#adopt(ticket, limit, { ...action, ttl: undefined }));
         throw error;
       });
       if (!lease) return;
       this.world.log('adopted', this.process.name);
       const tracked = this.track(lease, limit, true);
-      this.later(adoptedHold, () => this.#end(tracked, 'release'));
+      this.later(hold, () => this.#end(tracked, 'release'));
     });
   }
 
@@ -162,14 +164,12 @@ export class Caller extends Program {
     if (!this.process.copy.forget(tracked.lease)) return;
     tracked.status = 'forgotten';
     tracked.signal = undefined;
-    this.checker.excuse(tracked);
+    this.checker.excuse(tracked.lease);
   }
 
   async #runBody(action: RunBody): Promise<void> {
     const { wait, waitForStore = false, ttl, maxHold, body, do: what } = action;
-    // A quorum that learns neither the remaining time of a record nor its holder applies the caller's own `retain`.
-    const isToldLife = !this.servers.isQuorum || this.servers.at(0).traits.knowsLife;
-    const { retain } = action.do === 'once' && isToldLife ? action : {};
+    const { retain = defaults.retain, recordsIn = false } = action.do === 'once' ? action : {};
     const limit = what === 'locked' ? this.limitOf(action) : 1;
     const { core } = this.process;
     const queue = wait > 0 && what === 'locked' ? lock : undefined;
@@ -177,18 +177,27 @@ export class Caller extends Program {
     const options = { wait, waitForStore, ttl, maxHold };
     let wasHeld: boolean | undefined;
     let released: TrackedLease | undefined;
-    const run = async (lease: Lease) => {
+    /** When the body ended, in true time. */
+    let endedAt = 0;
+    let isCommitted = false;
+    // Only a store with `record` accepts a body that declares a second parameter.
+    const run = async (lease: Lease, ...[periodRun]: Run[]) => {
       must(!call.isServed, 'a call starts its body at most once', what);
       this.checker.served(call);
       if (what === 'once') this.checker.begins(call);
       const tracked = this.track(lease, limit, false);
       must(this.isHeld(tracked), 'a body begins only under a held lease', what);
-      limitHold(tracked, maxHold);
+      this.setTerms(tracked, ttl, maxHold);
       await new Promise<void>((resolve) => this.process.later(body.ms, resolve));
-      wasHeld = this.isHeld(tracked) || tracked.status === 'handed over';
-      tracked.isReleasing = wasHeld;
-      released = tracked;
-      if (tracked.status === 'open') tracked.status = 'released';
+      endedAt = this.world.now;
+      try {
+        if (recordsIn && !body.fails) isCommitted = await this.#recordIn(periodRun as Run, retain);
+      } finally {
+        wasHeld = this.isHeld(tracked) || tracked.status === 'handed over';
+        tracked.isReleasing = wasHeld;
+        released = tracked;
+        if (tracked.status === 'open') tracked.status = 'released';
+      }
       if (body.fails) throw bodyFailed;
     };
     const bodyThrew = () => wasHeld !== undefined && body.fails;
@@ -199,10 +208,13 @@ export class Caller extends Program {
           what === 'locked'
             ? await core.locked(this.connection.store, lock, run, { ...options, limit })
             : await core.once(this.connection.store, lock, period, run, { ...options, retain });
-        if (outcome.ran) this.checker.ran(what, wasHeld === true && !body.fails);
-        else if (outcome.reason === 'held' && what === 'locked')
-          this.checker.reportedHeld(call, lock);
+        const mayBeDone = (wasHeld === true || isCommitted) && !body.fails;
+        must(!outcome.ran || mayBeDone, 'a body that lost its lease is not reported as done', what);
+        if (what === 'once' && outcome.ran && !isCommitted) this.checker.finished(endedAt + retain);
+        if (what === 'locked' && !outcome.ran) this.checker.reportedHeld(call, lock);
       } catch (error) {
+        const isGivenUp = /before it was recorded as done/.test(`${error}`);
+        must(!isGivenUp, 'a finished period is marked while its lock is held', `${error}`);
         this.checker.rejected(call, error, wait);
         const same = !bodyThrew() || error === bodyFailed;
         must(same, 'the error of a body reaches the caller', `${error}`);
@@ -210,5 +222,13 @@ export class Caller extends Program {
       }
     });
     if (released) this.checker.releaseEnded(released);
+  }
+
+  /** Resolves to true once the transaction is committed. If its statement fails, the body fails. */
+  async #recordIn(run: Run, retain: number): Promise<true> {
+    const until = this.world.now + retain;
+    await run.recordIn(async () => {}).catch(() => Promise.reject(bodyFailed));
+    this.checker.finished(until);
+    return true;
   }
 }

@@ -4,18 +4,21 @@
  */
 
 import { getEventListeners } from 'node:events';
+import { doneToken, periodLock } from '../../src/base/arguments/names.js';
 import type { Lease } from '../../src/lease/lease.js';
 import type { Attempt } from '../../src/store.js';
+import { Conditions } from './conditions.js';
 import type { Connection } from './connection.js';
 import { checkExclusion } from './exclusion.js';
 import { FailedReleases } from './failed-releases.js';
 import { Fairness } from './fairness.js';
 import { must } from './invariants.js';
+import { KeptLocks } from './kept-locks.js';
 import { KnownHolders } from './known-holders.js';
 import { Orphans } from './orphans.js';
 import type { SimulatedProcess } from './process.js';
 import { RequestChecker } from './request-checker.js';
-import type { Entry, Request, SimulatedServer } from './server.js';
+import { type Entry, lock, period, type Request, type SimulatedServer } from './server.js';
 import type { Servers } from './servers.js';
 import { TokenHistory } from './token-history.js';
 import {
@@ -26,6 +29,7 @@ import {
   type TrackedLease,
   timerSlack,
 } from './tracked-lease.js';
+import { grace } from './wire.js';
 import type { World } from './world.js';
 
 /** How late the library may notice a suspension, in milliseconds. */
@@ -40,6 +44,8 @@ const unqueuedCalls = ['tryAcquire', 'locked', 'once', 'acquireAll', 'tryAcquire
 export class Checker {
   readonly calls = new Set<Call>();
   readonly requests: RequestChecker;
+  readonly conditions: Conditions;
+  readonly keptLocks: KeptLocks;
   readonly fairness: Fairness;
   readonly failedReleases: FailedReleases;
   readonly #world: World;
@@ -51,6 +57,8 @@ export class Checker {
   readonly #orphans: Orphans;
   /** The signals that callers have given to the library. */
   readonly #signals = new Map<AbortSignal, SimulatedProcess>();
+  /** By the name of the lock: its last exclusive lease. */
+  readonly #lastLeases = new Map<string, Lease>();
   #callCount = 0;
   /** Until when the period is recorded as finished, in true time. */
   #doneUntil = -Infinity;
@@ -63,12 +71,16 @@ export class Checker {
     this.#timeout = timeout;
     const [tokens, leases] = [this.#tokens, this.#leases];
     this.requests = new RequestChecker(servers, timeout, tokens, leases, this.#knownHolders);
+    this.conditions = new Conditions(world, servers, tokens, timeout);
+    this.keptLocks = new KeptLocks(world, servers);
     this.failedReleases = new FailedReleases(world, servers, tokens);
     this.#orphans = new Orphans(world, servers, tokens, leases);
     this.fairness = new Fairness(world, servers.at(0), {
-      // After a handover, no process knows all requests with this token.
+      // After a handover or a stray request, no process knows all requests with this token.
       processOf: (token) =>
-        tokens.handedOverAt(token) === undefined ? [...tokens.usersOf(token)][0] : undefined,
+        tokens.handedOverAt(token) === undefined && !servers.at(0).hadStray(token)
+          ? [...tokens.usersOf(token)][0]
+          : undefined,
       firstWaiterOf: (process) => this.#firstWaiterOf(process),
     });
   }
@@ -135,6 +147,7 @@ export class Checker {
       limit,
       signal,
       status: 'open',
+      grantedAt: this.#world.now,
       lapse: 0,
       isReleasing: false,
       hasEnded: false,
@@ -143,7 +156,13 @@ export class Checker {
     this.#leases.add(tracked);
     this.#orphans.granted(lease.token);
     this.#checkFence(lease);
+    if (limit === 1) this.#checkFenceGrows(lease);
     return tracked;
+  }
+
+  /** The program takes, extends or adopts a lease with this ttl. */
+  asksFor({ token }: Pick<Lease, 'token'>, ttl: number): void {
+    this.#tokens.askedFor(token, ttl);
   }
 
   /** A call has reported that others hold its lock, or one of its locks. */
@@ -159,13 +178,13 @@ export class Checker {
     must(isCurrent, 'a try is refused only if the lock was held during the call', details);
   }
 
-  /** The lock of a lease may stay taken until it expires on the server. */
-  excuse({ lease }: TrackedLease): void {
-    this.#orphans.excuse(lease.token);
+  /** The lock of a token may stay taken until it expires on the server. */
+  excuse({ token }: Pick<Lease, 'token'>): void {
+    this.#orphans.excuse(token);
   }
 
   handedOver(tracked: TrackedLease): void {
-    this.excuse(tracked);
+    this.excuse(tracked.lease);
     this.#tokens.handedOver(tracked.lease.token, this.#world.now);
   }
 
@@ -195,7 +214,7 @@ export class Checker {
       return;
     }
     must(signal?.aborted !== false, 'a loss is reported by the deadline', `${who}, at its release`);
-    // If the client sends a release twice, the second answer is "not held" although the first one succeeded.
+    // If the client sends a release twice, the second answer is "not held": see "Late requests" in docs/guarantees.md.
     const isCertain = !this.#world.occurred.has('sent again') && !this.#servers.evicted(token);
     if (!wasHeld || !isCertain) return;
     // Only the first answer of each server counts. A quorum sends a further release to give back a late vote.
@@ -205,6 +224,15 @@ export class Checker {
       (server) => server.log.slice(before.get(server)).find(isAnswer)?.answer === true,
     );
     must(!isFreed, 'release reports whether the lease was still held', `${who} was held`);
+  }
+
+  /** The store has confirmed the release of a lease whose lock is to stay taken for `minHold` after its grant. */
+  staysTaken({ lease: { name, token }, limit, grantedAt }: TrackedLease, minHold: number): void {
+    // See "Late requests" in docs/guarantees.md: a request that shortens the lease also shortens this time.
+    const mayBeCut = !this.#servers.at(0).traits.keeps || this.#tokens.isShortened(token);
+    if (mayBeCut || limit > 1) return;
+    const until = grantedAt + grace * minHold - 1;
+    this.keptLocks.add('a released lock stays taken for its minHold', { name, token, until });
   }
 
   /** A release has ended. Until then, this process held the lock. */
@@ -240,18 +268,28 @@ export class Checker {
     must(!call.isToldDone, 'a period runs once', 'the store had said that it was finished');
   }
 
-  /** `locked` or `once` has reported that its body ran. */
-  ran(what: string, wasHeld: boolean): void {
-    must(wasHeld, 'a body that lost its lease is not reported as done', what);
-    if (what !== 'once') return;
-    const ends = this.#servers.all.map((server) => server.endOfGrant('done'));
-    this.#doneUntil = Math.min(...ends.filter((end) => end > -Infinity));
+  /**
+   * `once` has reported that its body ran, or the body has committed its `recordIn`.
+   *
+   * @param until `retain` after the end of the body, in true time.
+   */
+  finished(until: number): void {
+    // A custom store may leave the expiry of a mark that an earlier run has written late.
+    const granted = this.#servers.majorityTime((server) =>
+      server.traits.keeps || server.lastSuccess(doneToken, 'acquire') === undefined
+        ? until
+        : server.endOfGrant(doneToken),
+    );
+    this.#doneUntil = Math.min(until, granted);
+    const mark = { name: periodLock(lock, period), token: doneToken, until: this.#doneUntil };
+    this.keptLocks.add('the mark of a period lasts for `retain`', mark);
   }
 
   /** Called after each step. */
   check(): void {
     this.requests.check();
     this.#checkLeases();
+    this.keptLocks.check();
     this.#checkCalls();
     this.fairness.check();
   }
@@ -394,6 +432,17 @@ export class Checker {
       must(!isOvertaken, 'the callers of a process are served in order', details);
     }
     this.#served = [];
+  }
+
+  #checkFenceGrows(lease: Lease): void {
+    const { name, token, fence = Infinity } = lease;
+    const last = this.#lastLeases.get(name);
+    this.#lastLeases.set(name, lease);
+    // See "The fence" in docs/guarantees.md: a custom store cannot compare the fence of a ticket.
+    const isAdopted = this.#tokens.handedOverAt(token) !== undefined;
+    if (this.#servers.haveForgotten || (isAdopted && !this.#servers.at(0).traits.keeps)) return;
+    const details = `${token.slice(0, 4)} has ${fence}, after ${last?.fence}`;
+    must(fence >= (last?.fence ?? 0), 'a fence grows from one holder to the next', details);
   }
 
   #checkFence({ token, fence }: Lease): void {

@@ -9,6 +9,8 @@ import type { World } from './world.js';
 
 export class Connection {
   readonly store: LockStore & { readonly timeout: number };
+  /** The store below `store`. The checker does not see its requests. */
+  readonly unobserved: LockStore;
   readonly #wires: readonly Wire[];
 
   /** @param fates of all messages, in the order in which any wire sends them. */
@@ -26,8 +28,8 @@ export class Connection {
     );
     const [wire] = this.#wires as [Wire];
     const { QuorumStore } = process.core;
-    const store = servers.isQuorum ? new QuorumStore(this.#wires, { timeout }) : wire;
-    this.store = new ObservedStore(store, traits, process, checker);
+    this.unobserved = servers.isQuorum ? new QuorumStore(this.#wires, { timeout }) : wire;
+    this.store = new ObservedStore(this.unobserved, traits, process, checker);
   }
 
   get idle(): boolean {
@@ -42,10 +44,6 @@ export class Connection {
   cut(share: number, member?: number): void {
     const wires = this.#wires.filter((_, index) => member === undefined || index === member);
     for (const wire of wires) wire.cut(share);
-  }
-
-  limitDelays(): void {
-    for (const wire of this.#wires) wire.limitDelays();
   }
 
   abandon(): void {

@@ -348,7 +348,7 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: '`once` does not record a finished period',
     file: 'api/once.ts',
-    text: '  await record(lease, periodLease, done).catch(fail);\n',
+    text: '  await record(lease, periodLease, done, signal).catch(fail);\n',
     replacement: '  void record;\n',
   },
 ];

@@ -22,6 +22,8 @@ export type Core = typeof import('../../src/index.js') & {
 /** What a copy gets instead of the globals of Node.js. */
 export interface Environment {
   random(): number;
+  /** Replaces `Math.random`. Default: `random`. */
+  jitter?(): number;
   warn(message: string): void;
 }
 
@@ -32,6 +34,8 @@ export interface CoreCopy {
   readonly weakMaps: ReadonlyMap<object, unknown>[];
   /** Makes the copy believe that a lease was garbage-collected. False if the copy does not watch that lease. */
   forget(handle: object): boolean;
+  /** Drops what the copy knows of stores, leases and listeners, so that another run can use it. */
+  reset(): void;
 }
 
 /** A change that breaks the library: replaces `text`, which must occur exactly once in `file`. */
@@ -70,10 +74,13 @@ export async function compileCore(
   const globals = Object.keys(createGlobals({ random: Math.random, warn: () => {} }).globals);
   const run = compileFunction(outputFiles[0]?.text ?? '', globals, { filename: 'core.cjs' });
   return (environment) => {
-    const { globals, weakMaps, finalizers } = createGlobals(environment);
+    const { globals, weakMaps, finalizers, channels } = createGlobals(environment);
     run(...Object.values(globals));
     const forget = (handle: object) => finalizers.some((finalizer) => finalizer.collect(handle));
-    return { core: globals.module.exports as Core, weakMaps, forget };
+    const reset = () => {
+      for (const each of [...weakMaps, ...finalizers, channels]) each.clear();
+    };
+    return { core: globals.module.exports as Core, weakMaps, forget, reset };
   };
 }
 
@@ -81,8 +88,9 @@ const require = createRequire(import.meta.url);
 const { nextTick } = process;
 
 /** The replacements for globals and modules in one copy. */
-function createGlobals({ random, warn }: Environment) {
-  const weakMaps: ReadonlyMap<object, unknown>[] = [];
+function createGlobals({ random, jitter = random, warn }: Environment) {
+  const weakMaps: Map<object, unknown>[] = [];
+  const channels = privateChannels();
   const finalizers: Finalizers[] = [];
   const randomness = randomnessOf(random);
   const process = { emitWarning: warn, nextTick };
@@ -96,7 +104,7 @@ function createGlobals({ random, warn }: Environment) {
   };
   const modules: Record<string, object> = {
     'node:crypto': randomness,
-    'node:diagnostics_channel': privateChannels(),
+    'node:diagnostics_channel': channels,
     'node:process': process,
     'node:timers': timers,
   };
@@ -106,7 +114,7 @@ function createGlobals({ random, warn }: Environment) {
     process,
     crypto: randomness,
     ...timers,
-    Math: Object.create(Math, { random: { value: random } }),
+    Math: Object.create(Math, { random: { value: jitter } }),
     // Keeps its keys alive, which is harmless in a short run, and lets the checker count the entries.
     WeakMap: class extends Map<object, unknown> {
       constructor() {
@@ -123,7 +131,7 @@ function createGlobals({ random, warn }: Environment) {
     // Real garbage collection would make runs differ for the same seed.
     WeakRef: undefined,
   };
-  return { globals, weakMaps, finalizers };
+  return { globals, weakMaps, finalizers, channels };
 }
 
 /** A FinalizationRegistry that collects an object when the script says so. */
@@ -141,6 +149,10 @@ class Finalizers {
 
   unregister(token: unknown): void {
     this.#entries.delete(token);
+  }
+
+  clear(): void {
+    this.#entries.clear();
   }
 
   collect(collected: object): boolean {
@@ -191,6 +203,9 @@ function privateChannels() {
     channel,
     subscribe: (name: string, listener: Listener) => listeners.get(name)?.add(listener),
     unsubscribe: (name: string, listener: Listener) => listeners.get(name)?.delete(listener),
+    clear() {
+      for (const own of listeners.values()) own.clear();
+    },
   };
 }
 

@@ -15,9 +15,12 @@ export function checkExclusion(held: readonly TrackedLease[], servers: Servers):
     must(isWithinLimit, 'a shared lock has at most as many holders as its limit', details);
   }
   for (const tracked of held) {
-    const { lease, limit } = tracked;
-    const isHeld = servers.majorityHolds(lease.name, lease.token, limit);
-    must(isHeld, 'a held lease is also held in the store', describe(tracked));
+    const { process, lease, limit } = tracked;
+    // A later renewal may hide that the store would have let the lease expire early, so this looks ahead.
+    const needed = process.trueTimeOf(process.deadlineOf(lease) ?? 0);
+    const end = servers.endOf(lease.name, lease.token, limit);
+    const details = `${describe(tracked)}, until ${end} instead of ${needed}`;
+    must(end >= needed, 'the store keeps a lease until its deadline', details);
   }
 }
 

@@ -50,7 +50,11 @@ export class FailedReleases {
     const last = attempts.findLast(({ token }) => this.#tokens.usersOf(token).has(process));
     if (!last) return;
     for (const token of tokens) {
-      const isKeptOut = (entry: Entry) => entry.token !== token && entry.soleHolder === token;
+      const isKeptOut = (entry: Entry) =>
+        entry.token !== token &&
+        entry.holders.some(
+          (each) => each.token === token && each.limit === 1 && !each.isReservation,
+        );
       // The token got the lock, or got it again, after the server had carried out its release.
       const cameLate = log
         .slice(0, log.indexOf(last))

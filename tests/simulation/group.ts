@@ -3,7 +3,7 @@ import type { AcquireOptions, Leases } from '../../src/index.js';
 import { must } from './invariants.js';
 import { lapse, type Program } from './program.js';
 import type { TakeAll } from './script.js';
-import { type Call, limitHold, type TrackedLease } from './tracked-lease.js';
+import type { Call, TrackedLease } from './tracked-lease.js';
 
 /** The leases of all locks that were acquired together. */
 interface Group {
@@ -54,7 +54,7 @@ export async function takeAll(program: Program, action: TakeAll): Promise<void> 
     const areAll = leases.held && `${got.toSorted()}` === `${names}`;
     must(areAll, 'acquireAll returns each lock once', `${got} of ${names}`);
     const tracked = [...leases].map((lease) => program.track(lease, limit, false));
-    for (const each of tracked) limitHold(each, maxHold);
+    for (const each of tracked) program.setTerms(each, ttl, maxHold);
     if (action.observed) for (const each of tracked) each.signal = leases.signal;
     program.later(action.hold, () => end(program, { leases, tracked }, action.end));
   });

@@ -4,7 +4,7 @@
  * To add one, add a sentence to this list, and call `must` where it can be checked:
  *
  * - `checker.ts`: leases and calls after every step, and leaks at the end of a run
- * - `exclusion.ts`, `fairness.ts`, `orphans.ts`: the state of the servers after every step
+ * - `exclusion.ts`, `fairness.ts`, `kept-locks.ts`, `orphans.ts`: the state of the servers after every step
  * - `failed-releases.ts`: the refusals of a call that has reported "held"
  * - `request-checker.ts`: each request to the store, and its answer
  * - `caller.ts`, `group.ts`, `leader.ts`: the result of a call to the library
@@ -18,8 +18,11 @@ export type Invariant =
   // Mutual exclusion
   | 'an exclusive lock has one holder'
   | 'a shared lock has at most as many holders as its limit'
-  | 'a held lease is also held in the store'
+  | 'the store keeps a lease until its deadline'
+  | 'the store keeps a lock that it has granted to a direct call'
+  | 'a released lock stays taken for its minHold'
   | 'a lease has the fence that the store granted'
+  | 'a fence grows from one holder to the next'
   | 'a ticket has the limit of its lease'
   // The end of a lease
   | 'a loss is reported by the deadline'
@@ -67,6 +70,8 @@ export type Invariant =
   | 'a body that lost its lease is not reported as done'
   | 'the error of a body reaches the caller'
   | 'a period runs once'
+  | 'the mark of a period lasts for `retain`'
+  | 'a finished period is marked while its lock is held'
   // waitForStore
   | 'a call starts its body at most once'
   | 'with waitForStore, no error of the store ends the wait early'
@@ -105,7 +110,6 @@ export type Invariant =
   | 'each failure is reported'
   | 'a stop resolves soon after its body has ended'
   // The simulation itself
-  | 'a failed request reaches the store within the timeout or never'
   | 'a reservation expires';
 
 /** Ends a run that has broken an invariant. */

@@ -3,7 +3,7 @@ import type { Lease } from '../../src/index.js';
 import { must } from './invariants.js';
 import { bodyFailed, type Program } from './program.js';
 import type { Lead } from './script.js';
-import { limitHold, type TrackedLease } from './tracked-lease.js';
+import type { TrackedLease } from './tracked-lease.js';
 
 /** How a body ended. */
 interface Ending {
@@ -33,7 +33,7 @@ export async function lead(program: Program, action: Lead): Promise<void> {
     terms += 1;
     if (terms > 1) world.log('leads again', process.name);
     const tracked = program.track(lease, 1, true);
-    limitHold(tracked, maxHold);
+    program.setTerms(tracked, ttl, maxHold);
     running = tracked;
     // A body longer than `maxHold` would lose the lock and lead again without end.
     await passes(program, lease.signal, terms > 3 ? 0 : body.ms, lag);

@@ -1,4 +1,5 @@
 /** Wraps the store of a process, and reports every request and answer to the checker. */
+import { extendKeeping, type Keep, markFollowsKeep } from '../../src/base/keep.js';
 import type { Attempt, LockStore } from '../../src/store.js';
 import type { Checker } from './checker.js';
 import type { SimulatedProcess } from './process.js';
@@ -11,6 +12,9 @@ export class ObservedStore implements LockStore {
   readonly limits: LockStore['limits'];
   readonly maxAttemptsInFlight: LockStore['maxAttemptsInFlight'];
   readonly sharesRefusals: LockStore['sharesRefusals'];
+  readonly dlockReleases: LockStore['dlockReleases'];
+  readonly extend: LockStore['extend'];
+  readonly record: LockStore['record'];
   readonly acquireShared?: NonNullable<LockStore['acquireShared']>;
   readonly watch?: NonNullable<LockStore['watch']>;
   readonly #throws: boolean;
@@ -29,6 +33,8 @@ export class ObservedStore implements LockStore {
     this.timeout = timeout;
     this.ordered = store.ordered === true;
     this.limits = store.limits;
+    this.dlockReleases = store.dlockReleases;
+    this.record = store.record;
     this.maxAttemptsInFlight = maxAttemptsInFlight;
     this.sharesRefusals = sharesRefusals;
     this.#process = process;
@@ -42,6 +48,11 @@ export class ObservedStore implements LockStore {
       };
     }
     if (store.watch) this.watch = store.watch.bind(store);
+    this.extend = (name, token, ttl, limit, _owner, keep?: Keep) => {
+      const request = { operation: 'extend', name, token, ttl } as const;
+      return this.#observe(request, extendKeeping(store, [name, token, ttl, limit], keep));
+    };
+    markFollowsKeep(this);
   }
 
   get connected(): boolean {
@@ -54,11 +65,6 @@ export class ObservedStore implements LockStore {
     if (!this.watch && patience === undefined)
       this.#checker.requests.askedWithoutPlace(this.#process);
     return this.#observe(request, this.#store.acquire(name, token, ttl, patience));
-  }
-
-  extend(name: string, token: string, ttl: number, limit?: number): Promise<boolean> {
-    const request = { operation: 'extend', name, token, ttl } as const;
-    return this.#observe(request, this.#store.extend(name, token, ttl, limit));
   }
 
   release(name: string, token: string, heir?: string): Promise<boolean> {

@@ -59,6 +59,7 @@ export class Orphans {
       (last !== undefined && last.at + last.ttl * grace <= this.#world.now) ||
       // The server was frozen for longer than the ttl. When it granted the lock, nobody repeated the release any more.
       (last !== undefined && last.at - last.received >= last.ttl) ||
+      server.hadStray(token) ||
       this.#isOnlyReserved(server, token) ||
       this.#wasExtendedLate(server, token) ||
       this.#staysAsAsked(name, token) ||

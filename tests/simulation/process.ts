@@ -101,6 +101,11 @@ export class SimulatedProcess implements Clock {
     return monotonic + (step > smallestStep ? step : 0);
   }
 
+  /** When its `leaseTime` reaches `deadline`, in true time. */
+  trueTimeOf(deadline: number): number {
+    return this.#world.now + (deadline - this.leaseTime) / this.#rate;
+  }
+
   /** For how long the machine was suspended, or seemed to be, within the last `ms` of the monotonic clock. */
   suspendedWithin(ms: number): number {
     const recent = this.#steps.filter(({ at }) => at >= this.monotonic() - ms);

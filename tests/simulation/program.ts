@@ -60,6 +60,12 @@ export class Program {
     return tracked;
   }
 
+  /** Called when a lease has just been granted: from now on it may last for `maxHold`. */
+  setTerms(tracked: TrackedLease, ttl: number, maxHold = Infinity): void {
+    tracked.latestEnd = this.process.leaseTime + maxHold;
+    this.checker.asksFor(tracked.lease, Math.min(ttl, maxHold));
+  }
+
   later(ms: number, run: () => Promise<void>): void {
     this.process.later(ms, () => run().catch(this.#fail));
   }
@@ -93,7 +99,7 @@ export class Program {
 
   /** @param ours the answer of the release: whether the lease was still held. */
   endRelease({ tracked, wasHeld, before }: Release, ours: boolean): void {
-    if (!ours && tracked.lapse > 0) this.checker.excuse(tracked);
+    if (!ours && tracked.lapse > 0) this.checker.excuse(tracked.lease);
     this.checker.released(tracked, ours, wasHeld, before);
   }
 }

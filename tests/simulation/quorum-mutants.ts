@@ -72,8 +72,8 @@ export const quorumMutants: readonly Mutant[] = [
   {
     name: 'a member is forgotten although it may have granted a vote',
     file: 'stores/quorum/member.ts',
-    text: 'if (!answer.granted && isSettled) this.#votes.delete(vote);',
-    replacement: 'this.#votes.delete(vote);',
+    text: 'if (!answer.granted && vote.acquires.isAnswered) this.#votes.forget(vote);',
+    replacement: 'this.#votes.forget(vote);',
   },
   {
     name: 'the first release of a vote counts as the last one although an acquire is in flight',
@@ -90,20 +90,20 @@ export const quorumMutants: readonly Mutant[] = [
   {
     name: 'a vote is requested while the previous one is being released',
     file: 'stores/quorum/member.ts',
-    text: "if (vote.givingBack) throw new BusyError('it has yet to give back what it granted before');",
+    text: 'if (!isCertain(vote, request.ttl)) throw stillGivingBack();',
     replacement: '',
   },
   {
     name: 'a vote is requested although a release of the previous one may still arrive',
-    file: 'stores/quorum/member.ts',
-    text: 'while (!vote.releases.isOver) await vote.releases.over();',
+    file: 'stores/quorum/votes.ts',
+    text: ' && vote.changes.areOver',
     replacement: '',
   },
   {
     name: 'a vote counts although an earlier extension may still shorten it',
     file: 'stores/quorum/member.ts',
-    text: 'const isCertain = vote.extensions.certainLife(ttl) === ttl;',
-    replacement: 'const isCertain = vote !== undefined;',
+    text: 'const counts = isCertain(vote, ttl);',
+    replacement: 'const counts = true;',
   },
   {
     name: 'a release in the background stops at the first "not held" although an acquire may still arrive',

@@ -22,8 +22,6 @@ export class RequestChecker {
   readonly #knownHolders: KnownHolders;
   /** Requests without an answer so far, and when their process began to wait for it. */
   readonly #inFlight = new Map<Request, { process: SimulatedProcess; since: number }>();
-  /** When a process received the answer or the error of a request, by its monotonic clock. */
-  readonly #settledAt = new Map<Request, number>();
   /** The position in the logs of the servers when a request was sent. */
   readonly #sentAt = new WeakMap<Request, ReturnType<Servers['mark']>>();
   /** When a token was first used. A repeated acquire counts from then. */
@@ -93,22 +91,6 @@ export class RequestChecker {
     for (const tracked of this.#leases) {
       if (tracked.process === process && tracked.lease.token === token) tracked.isRefused = true;
     }
-  }
-
-  /** A single server has answered a request, or the request has failed. */
-  settledAtServer(process: SimulatedProcess, request: Request): void {
-    this.#settledAt.set(request, process.monotonic());
-  }
-
-  /**
-   * A request has reached a server. The core relies on a time limit for failed requests. This checks that the
-   * simulation keeps it, since the core would be blamed otherwise.
-   */
-  reachedServer(process: SimulatedProcess, request: Request): void {
-    const since = process.monotonic() - (this.#settledAt.get(request) ?? Infinity);
-    if (since <= this.#timeout) return;
-    const details = `${request.operation} ${label(request.token, process)}, ${since} ms later`;
-    this.#report('a failed request reaches the store within the timeout or never', details);
   }
 
   /** A process has asked for a place in the queue without trying to open a watch. */

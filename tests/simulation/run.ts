@@ -13,8 +13,9 @@ import type { FleetScript } from './schedule/script.js';
 import type { Action, ProcessTraits, Restart, Script, Step } from './script.js';
 import { lock, SimulatedServer } from './server.js';
 import { Servers } from './servers.js';
+import { Trace } from './trace.js';
 import type { Fate } from './wire.js';
-import { randomFrom, World } from './world.js';
+import { type Randomness, randomnessOf, World } from './world.js';
 
 export type MakeCore = Awaited<ReturnType<typeof compileCore>>;
 export type AnyScript = Script | MemcachedScript | FleetScript;
@@ -27,8 +28,9 @@ export async function play(
   makeCore: MakeCore,
   script: AnyScript,
   narrate?: (line: string) => void,
+  trace = new Trace('plan' in script ? script.plan : undefined),
 ): Promise<ReadonlySet<string>> {
-  const run = runOf(makeCore, script, narrate);
+  const run = runOf(makeCore, script, new World(narrate, trace));
   const onRejection = (reason: unknown) =>
     run.fail(new Violation('no unhandled rejection', String(reason)));
   const onException = (error: unknown) =>
@@ -43,10 +45,10 @@ export async function play(
   }
 }
 
-function runOf(makeCore: MakeCore, script: AnyScript, narrate?: (line: string) => void) {
-  if ('calls' in script) return new MemcachedRun(makeCore, script, narrate);
-  if ('jobs' in script) return new FleetRun(makeCore, script, narrate);
-  return new Run(makeCore, script, narrate);
+function runOf(makeCore: MakeCore, script: AnyScript, world: World) {
+  if ('calls' in script) return new MemcachedRun(makeCore, script, world);
+  if ('jobs' in script) return new FleetRun(makeCore, script, world);
+  return new Run(makeCore, script, world);
 }
 
 /** The slot of a process in the script. After a kill, a new process takes it. */
@@ -65,16 +67,16 @@ class Run {
   readonly #slots: Slot[];
   readonly #script: Script;
   readonly #makeCore: MakeCore;
-  readonly #random: () => number;
+  readonly #randomness: Randomness;
   #failure: unknown;
   #processes = 0;
   #isOver = false;
 
-  constructor(makeCore: MakeCore, script: Script, narrate?: (line: string) => void) {
+  constructor(makeCore: MakeCore, script: Script, world: World) {
     this.#makeCore = makeCore;
     this.#script = script;
-    this.#random = randomFrom(script.seed);
-    this.#world = new World(narrate);
+    this.#randomness = randomnessOf(script);
+    this.#world = world;
     const { server, members = 1 } = script;
     const names = Array.from({ length: members }, (_, index) => `s${index}`);
     this.#servers = new Servers(
@@ -122,7 +124,7 @@ class Run {
     traits: ProcessTraits,
     fates: Iterator<Fate>,
   ): Pick<Slot, 'process' | 'connection' | 'caller'> {
-    const copy = this.#makeCore({ random: this.#random, warn: () => {} });
+    const copy = this.#makeCore({ ...this.#randomness, warn: () => {} });
     const process = new SimulatedProcess(`p${this.#processes++}`, this.#world, traits.rate, copy);
     const { timeout, wakes } = this.#script.server;
     const connection = new Connection(this.#world, process, this.#servers, fates, this.#checker, {
@@ -185,6 +187,10 @@ class Run {
         this.#disturbAll();
         if (this.#servers.at(0).evict(action.name ?? lock, action.ttl))
           this.#world.log('key evicted', 'store');
+        return true;
+      case 'occupy':
+        this.#disturbAll(action.ms);
+        this.#servers.at(action.member).occupy(lock, action.ms);
         return true;
       case 'kill':
         process.kill();

@@ -13,7 +13,10 @@ const medium = fc.integer({ min: 0, max: 120 });
 const long = fc.integer({ min: 0, max: 2_500 });
 const duration = fc.oneof(medium, long);
 const delay = delays(4, 3, 1);
-const share = fc.integer({ min: 0, max: 10 }).map((tenths) => tenths / 10);
+const share = fc.oneof(
+  { weight: 3, arbitrary: fc.integer({ min: 0, max: 10 }).map((tenths) => tenths / 10) },
+  { weight: 1, arbitrary: some(1.1, 2, 10) },
+);
 const ttl = some(150, 60, 400, 1_000, 20_000);
 const wait = some(0, Infinity, 300, 2_000);
 const limit = some(1, 1, 1, 2, 3, Infinity);
@@ -23,12 +26,13 @@ const first = some<First>('timers', 'replies');
 /**
  * The fates of messages that take `ms`.
  *
- * @param delivered the weight of messages without a fault. The faults together have a weight of 7.
+ * @param delivered the weight of messages without a fault. The faults together have a weight of 8.
  */
 const fates = (ms: fc.Arbitrary<number>, delivered = 8): fc.Arbitrary<Fate> =>
   weighted([
     [delivered, { kind: some('delivered' as const), there: ms, back: ms }],
     [1, { kind: some('sent again' as const), there: ms, again: ms, back: ms }],
+    [1, { kind: some('duplicated' as const), there: ms, again: duration, back: ms }],
     [1, { kind: some('request lost' as const), fails: ms }],
     [2, { kind: some('reply lost' as const), there: ms, fails: ms }],
     [2, { kind: some('late' as const), fails: ms, share }],
@@ -56,6 +60,7 @@ const server = fc.record({
   shares: fc.boolean(),
   fences: fc.boolean(),
   knowsLife: fc.boolean(),
+  keeps: fc.boolean(),
   step: some(1, 1, 1_000),
 });
 

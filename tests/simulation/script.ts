@@ -1,6 +1,7 @@
 /** A script: who calls the library and when, and which faults occur. */
 import type { First } from './process.js';
 import type { Memory, ServerTraits } from './server.js';
+import type { Plan } from './trace.js';
 import type { Fate } from './wire.js';
 
 /** All times are in milliseconds of true time. */
@@ -12,6 +13,7 @@ export interface Script {
   readonly members?: number;
   readonly processes: readonly ProcessTraits[];
   readonly steps: readonly Step[];
+  readonly plan?: Plan;
 }
 
 export interface ProcessTraits {
@@ -57,16 +59,21 @@ export type Action =
       readonly ttl: number;
       /** For how long a finished period is remembered. Default: a day. */
       readonly retain?: number | undefined;
+      /** Whether the body ends with `recordIn`. The server must have `record`. */
+      readonly recordsIn?: boolean;
       readonly maxHold?: number | undefined;
     }
   | TakeAll
   | Lead
+  | CallStore
   | { readonly do: 'extend'; readonly ttl: number | undefined }
   | {
       readonly do: 'hand over';
       readonly to: number;
       readonly delay: number;
       readonly ttl: number | undefined;
+      /** How long the adopted lease is held. */
+      readonly hold?: number;
     }
   | { readonly do: 'look' }
   | { readonly do: 'forget' }
@@ -77,7 +84,16 @@ export type Action =
   | { readonly do: 'freeze'; readonly ms: number; readonly member?: number }
   | Restart
   | { readonly do: 'evict'; readonly ttl: number; readonly name?: string }
+  /** Another client takes the lock at one member for `ms`, if it is free there. */
+  | { readonly do: 'occupy'; readonly member: number; readonly ms: number }
   | { readonly do: 'kill' };
+
+/** Calls a method of the store, with the same token each time. */
+export interface CallStore {
+  readonly do: 'call store';
+  readonly operation: 'acquire' | 'extend' | 'release';
+  readonly ttl: number;
+}
 
 /** The server is down for `ms`. If it loses its data, it stays down until no lease depends on its vote. */
 export interface Restart {

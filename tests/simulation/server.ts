@@ -1,11 +1,12 @@
 /** A simulated server. It can be frozen, restarted, made to lose a key, and made to fail in the middle of a request. */
+import type { Keep } from '../../src/base/keep.js';
 import type { Attempt, News } from '../../src/store.js';
 import { type Holder, SimulatedHolders } from './holders.js';
 import { SimulatedQueue } from './queue.js';
 import type { World } from './world.js';
 
 export interface Request {
-  readonly operation: 'acquire' | 'extend' | 'release';
+  readonly operation: 'acquire' | 'extend' | 'release' | 'record';
   readonly name: string;
   readonly token: string;
   readonly ttl: number;
@@ -18,10 +19,20 @@ export interface Request {
    * polls.
    */
   readonly call?: (news: News) => boolean;
-  /** For a release: the token with which another caller of the same process asks next. */
+  /** For a release: the token with which another caller of the same process asks next. For `record`: the mark's. */
   readonly heir?: string | undefined;
   /** For an extension: when its `timeout` ends, in true time. */
   readonly timesOutAt?: number;
+  /** For an extension on a server that `keeps`. */
+  readonly keep?: Keep | undefined;
+  /** Its number among the requests of all processes, and when it was sent, in true time. The wire sets both. */
+  readonly number?: number;
+  readonly sentAt?: number;
+  /**
+   * Set if its process cannot know that it arrives now. It is a `copy` of a request that has been answered, or it is
+   * `overdue`: it has failed more than `timeout` ago.
+   */
+  readonly stray?: 'copy' | 'overdue' | undefined;
 }
 
 export interface ServerTraits {
@@ -35,6 +46,15 @@ export interface ServerTraits {
   readonly knowsLife: boolean;
   /** Times to live are rounded up to a multiple of this, in milliseconds. */
   readonly step: number;
+  /**
+   * Whether it behaves like Dlock's own stores: it follows `keep`, and gives a repeated attempt at least its ttl.
+   * Otherwise it stands for a custom store or a wrapper.
+   */
+  readonly keeps?: boolean;
+  /** Whether a repeated attempt leaves the expiry unchanged although the server `keeps`. The search must notice that. */
+  readonly ignoresRepeats?: boolean;
+  /** Whether it has `record`. The caller's transaction commits as soon as that request arrives. */
+  readonly records?: boolean;
   /**
    * Whether it takes a lock in two writes: first the holder, then the lock itself. If a script fails in between, the
    * holder keeps nobody out. No store may do that, and the simulation must notice it.
@@ -60,6 +80,9 @@ const reservationTime = 1_000;
 /** The lock that most actions take. */
 export const lock = 'lock';
 
+/** The period that `once` runs. */
+export const period = 'period';
+
 /** The locks for `acquireAll` and `lead`. */
 export const others = ['a', 'b', 'c'] as const;
 
@@ -71,8 +94,8 @@ export interface Entry extends Request {
   readonly received: number;
   readonly at: number;
   readonly answer: Attempt | boolean;
-  /** The token that held the lock exclusively after the request, if one did. */
-  readonly soleHolder: string | undefined;
+  /** The holders and reservations of the lock after the request. */
+  readonly holders: readonly Holder[];
 }
 
 export class SimulatedServer {
@@ -90,6 +113,7 @@ export class SimulatedServer {
   readonly turns: Turn[] = [];
   /** When a process last got the lock from another process, not from itself. */
   turnSince = 0;
+  readonly #strays = new Set<string>();
   readonly #world: World;
   readonly traits: ServerTraits;
   #lastFence = 0;
@@ -140,7 +164,7 @@ export class SimulatedServer {
     );
   }
 
-  /** When the latest grant of a token expires. Repeating an acquire does not prolong it. */
+  /** When the latest grant of a token expires, if repeating an acquire does not prolong it. */
   endOfGrant(token: string): number {
     let end = -Infinity;
     for (const { answer, at, ttl, ...request } of this.log) {
@@ -148,6 +172,14 @@ export class SimulatedServer {
       if (isGrant && at >= end) end = at + ttl;
     }
     return end;
+  }
+
+  /**
+   * Whether an attempt or an extension of this token has arrived of which its process could not know. Nobody releases
+   * what it has taken: see "Promises" in docs/guarantees.md.
+   */
+  hadStray(token: string): boolean {
+    return this.#strays.has(token);
   }
 
   /** The last grant of a lock to any token. */
@@ -172,6 +204,7 @@ export class SimulatedServer {
     const received = this.#world.now;
     const execute = () => {
       if (starts !== this.#starts) return;
+      if (request.stray && request.operation !== 'release') this.#strays.add(request.token);
       this.#writes = writes;
       this.#decided = undefined;
       let result: Attempt | boolean | Error = failedHalfWay;
@@ -184,9 +217,9 @@ export class SimulatedServer {
       const decided = this.#decided;
       if (decided !== undefined) {
         const at = this.#world.now;
-        const holders = this.holdersOf(request.name).living(at);
-        const soleHolder = holders.find((each) => each.limit === 1 && !each.isReservation)?.token;
-        this.log.push({ ...request, received, at, answer: decided, soleHolder });
+        const living = this.holdersOf(request.name).living(at);
+        const holders = living.map((holder) => ({ ...holder }));
+        this.log.push({ received, at, answer: decided, holders, ...request });
       }
       answer(result);
     };
@@ -224,6 +257,13 @@ export class SimulatedServer {
     return true;
   }
 
+  /** Another client takes the lock for `ms`, unless it is held. */
+  occupy(name: string, ms: number): void {
+    const { now } = this.#world;
+    if (this.holdersOf(name).living(now).length > 0) return;
+    this.#give(name, { token: intruder, limit: 1, end: now + ms });
+  }
+
   /** Makes one change, or fails if the request has used up its writes. */
   #write(change: () => void): void {
     if (this.#writes <= 0) throw failedHalfWay;
@@ -232,14 +272,18 @@ export class SimulatedServer {
   }
 
   #execute(request: Request): Attempt | boolean {
-    const { operation, name, token, ttl } = request;
-    const life = Math.ceil(ttl / this.traits.step) * this.traits.step;
+    const { operation, name, token, ttl, keep, heir = '' } = request;
+    const life = Math.ceil((keep?.atLeast ?? ttl) / this.traits.step) * this.traits.step;
     if (operation === 'acquire') return this.#acquire(request, life);
     if (operation === 'release') return this.#release(request);
     const holder = this.holder(name, token);
-    if (!holder || holder.isReservation) return false;
+    if (!holder || holder.isReservation || holder.fence > (keep?.fence ?? Infinity)) return false;
+    const end = this.#world.now + life;
     this.#write(() => {
-      holder.end = this.#world.now + life;
+      if (operation === 'record') {
+        this.holdersOf(name).all.delete(token);
+        this.#give(name, { token: heir, limit: 1, end });
+      } else holder.end = keep?.atLeast ? Math.max(holder.end, end) : end;
     });
     return true;
   }
@@ -250,7 +294,7 @@ export class SimulatedServer {
     const holders = this.holdersOf(name);
     const queue = this.queueOf(name);
     const own = holders.find(token, now);
-    if (own && !own.isReservation) return this.#granted(own);
+    if (own && !own.isReservation) return this.#grantAgain(own, now + life);
     const { token: first = token } = queue.first(now) ?? {};
     const isFree = holders.living(now).length === 0;
     const isNext = isFree || own !== undefined || limit === 1 || first === token;
@@ -265,6 +309,16 @@ export class SimulatedServer {
     if (holders.living(now).length > 1) this.#world.log('held beside others', this.name);
     if (limit > 1) this.#callNext(name);
     return this.#granted(holder);
+  }
+
+  #grantAgain(own: Holder, end: number): Attempt {
+    const { keeps, ignoresRepeats } = this.traits;
+    if (keeps && !ignoresRepeats && own.end < end) {
+      this.#write(() => {
+        own.end = end;
+      });
+    }
+    return this.#granted(own);
   }
 
   #granted({ fence }: Holder): Attempt {

@@ -23,9 +23,17 @@ export class Servers {
     return this.all.filter(areSo).length >= this.#majority;
   }
 
-  /** Whether a majority of the servers has the token as a holder with this limit. */
-  majorityHolds(name: string, token: string, limit: number): boolean {
-    return this.majority((server) => server.holder(name, token)?.limit === limit);
+  /** The latest time that a majority of the servers reaches. */
+  majorityTime(timeOf: (server: SimulatedServer) => number): number {
+    return this.all.map(timeOf).sort((a, b) => b - a)[this.#majority - 1] as number;
+  }
+
+  /** Until when a majority of the servers has the token as a holder with at most this limit. 0 if no majority has. */
+  endOf(name: string, token: string, limit = 1): number {
+    return this.majorityTime((server) => {
+      const holder = server.holder(name, token);
+      return holder && holder.limit <= limit ? holder.end : 0;
+    });
   }
 
   /** Whether any server has evicted the key of a token. The library promises nothing to such a token. */
@@ -38,7 +46,7 @@ export class Servers {
     return this.all.some((server) => server.evicted.size > 0 || server.restartedEmpty);
   }
 
-  /** Marks the present position in the log of each server, for `mostDid`. */
+  /** Marks the present position in the log of each server, for `majorityDid`. */
   mark(): ReadonlyMap<SimulatedServer, number> {
     return new Map(this.all.map((server) => [server, server.log.length]));
   }

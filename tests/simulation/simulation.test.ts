@@ -5,6 +5,7 @@
  * - A **run** plays a script (`script.ts`), which `scenarios.ts` generates: who calls the library when, and which
  *   faults occur. Each simulated process has its own copy of the library (`core.ts`) and its own clocks (`process.ts`).
  * - The **invariants** are listed in `invariants.ts`, which also says how to add one.
+ * - The **search** (`search/`) plays short scripts with every choice of one or two late, lost or repeated requests.
  * - A **mutant** is a change that breaks the library, and that the simulation must notice. To add one, write its exact
  *   source text and a replacement into a file `*-mutants.ts`, and run `npm run stress mutants PART_OF_ITS_NAME`.
  *

@@ -1,9 +1,12 @@
-/** Which processes have used a token, and when its lease was handed over. */
+/** Which processes have used a token, which ttls the program has asked for, and when its lease was handed over. */
 import type { SimulatedProcess } from './process.js';
 
 export class TokenHistory {
   readonly #users = new Map<string, Set<SimulatedProcess>>();
-  readonly #handedOverAt = new Map<string, number>();
+  /** In true time. */
+  readonly #handOvers = new Map<string, number[]>();
+  readonly #longestTtl = new Map<string, number>();
+  readonly #shortened = new Set<string>();
 
   used(token: string, process: SimulatedProcess): void {
     const users = this.#users.get(token) ?? new Set();
@@ -15,12 +18,29 @@ export class TokenHistory {
     return this.#users.get(token) ?? new Set();
   }
 
+  /** The program has taken, extended or adopted a lease with this ttl. */
+  askedFor(token: string, ttl: number): void {
+    const longest = this.#longestTtl.get(token) ?? ttl;
+    if (ttl < longest) this.#shortened.add(token);
+    this.#longestTtl.set(token, Math.max(longest, ttl));
+  }
+
+  /** Whether the program has ever asked for a shorter ttl than the lease had. */
+  isShortened(token: string): boolean {
+    return this.#shortened.has(token);
+  }
+
   handedOver(token: string, now: number): void {
-    this.#handedOverAt.set(token, now);
+    this.#handOvers.set(token, [...(this.#handOvers.get(token) ?? []), now]);
   }
 
   /** The time of the last handover, in true time; undefined if there was none. */
   handedOverAt(token: string): number | undefined {
-    return this.#handedOverAt.get(token);
+    return this.#handOvers.get(token)?.at(-1);
+  }
+
+  /** The time of the first handover since `time`; undefined if there was none. */
+  handOverSince(token: string, time: number): number | undefined {
+    return this.#handOvers.get(token)?.find((at) => at >= time);
   }
 }

@@ -40,6 +40,8 @@ export interface TrackedLease {
   signal: AbortSignal | undefined;
   /** What the program has done with the lease; `open` until it does anything. */
   status: 'open' | 'released' | 'handed over' | 'forgotten';
+  /** When the program got the lease, in true time. */
+  readonly grantedAt: number;
   /** For how long the lock may stay blocked after the release, in milliseconds. */
   lapse: number;
   /** When the lease must end at the latest, by the lease time of its process. */
@@ -50,11 +52,6 @@ export interface TrackedLease {
   hasEnded: boolean;
   /** The store has answered that the lease is no longer held. */
   isRefused: boolean;
-}
-
-/** Called when a lease has just been granted: from now on it may last for `maxHold`. */
-export function limitHold(tracked: TrackedLease, maxHold = Infinity): void {
-  tracked.latestEnd = tracked.process.leaseTime + maxHold;
 }
 
 export function isPast(deadline: number, process: SimulatedProcess): boolean {

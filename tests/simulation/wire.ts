@@ -2,14 +2,14 @@
  * The connection of a process to one server: a `LockStore` in which a script decides the fate of every message. The
  * core must cope with all that can happen here:
  *
- * - An answer arrives after the request was executed: once, or twice if the client sent it again.
- * - A failed request was executed, wholly or in part, or reaches the server within `timeout`, or never does.
+ * - An answer arrives after the request was executed. If the client has sent the request twice, the other copy reaches
+ *   the server before that answer, or at any time after it.
+ * - A failed request was executed, wholly or in part, or reaches the server at any time, or never does.
  * - A request that has neither been answered nor failed may reach the server at any time.
  *
- * The second rule also holds on an ordered connection with older requests in front: after a client has reported a
- * failure, it does not keep the request in its queue for longer than that. Without this limit, the core could never
- * know that a failed acquire will not take effect later.
+ * `conditions.ts` has the one exception.
  */
+import { type Keep, markFollowsKeep } from '../../src/base/keep.js';
 import type { Attempt, LockStore, News } from '../../src/store.js';
 import type { Checker } from './checker.js';
 import type { SimulatedProcess } from './process.js';
@@ -25,9 +25,16 @@ export type Fate =
       readonly again: number;
       readonly back: number;
     }
+  /** The request is answered. A copy of it reaches the server `again` after the first. */
+  | {
+      readonly kind: 'duplicated';
+      readonly there: number;
+      readonly again: number;
+      readonly back: number;
+    }
   | { readonly kind: 'request lost'; readonly fails: number }
   | { readonly kind: 'reply lost'; readonly there: number; readonly fails: number }
-  /** The request fails, and reaches the server after a share (0 to 1) of the time that it still has. */
+  /** The request fails, and reaches the server a `share` of `timeout` later. With a share above 1, it is overdue. */
   | { readonly kind: 'late'; readonly fails: number; readonly share: number }
   /** The server fails after `writes` writes of this request, and answers with an error. */
   | {
@@ -65,13 +72,24 @@ interface Message {
   settled: boolean;
   /** A message that has not reached the server by this time is lost. */
   lostAfter: number;
+  /** When its process was told that it has failed. */
+  failedAt: number;
 }
+
+/** Executes a request, of which the server makes at most `writes` writes. Returns false if it must not arrive. */
+type CarryOut<T> = (
+  answer: (answer: T | Error) => void,
+  writes: number,
+  stray: Request['stray'],
+) => boolean;
 
 export class Wire implements LockStore {
   readonly timeout: number;
   /** A store that wakes claims to be ordered, as Redis does, even over a pool whose requests overtake each other. */
   readonly ordered: boolean;
   readonly acquireShared?: NonNullable<LockStore['acquireShared']>;
+  readonly record?: NonNullable<LockStore['record']>;
+  readonly extend: LockStore['extend'];
   readonly watch?: (name: string, wake: (news?: News) => void) => Promise<AsyncDisposable>;
   readonly #world: World;
   readonly #process: SimulatedProcess;
@@ -112,15 +130,19 @@ export class Wire implements LockStore {
         this.#acquire({ name, token, ttl, limit, patience });
     }
     if (wakes) this.watch = (name, wake) => this.#watch(name, wake);
+    if (server.traits.records) {
+      this.record = (_query, name, token, heir, ttl) =>
+        this.#send({ operation: 'record', name, token, heir, ttl });
+    }
+    this.extend = (name, token, ttl, _limit, _owner, keep?: Keep) => {
+      const timesOutAt = world.now + timeout;
+      return this.#send({ operation: 'extend', name, token, ttl, timesOutAt, keep });
+    };
+    if (server.traits.keeps) markFollowsKeep(this);
   }
 
   acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt> {
     return this.#acquire({ name, token, ttl, patience });
-  }
-
-  extend(name: string, token: string, ttl: number): Promise<boolean> {
-    const timesOutAt = this.#world.now + this.timeout;
-    return this.#send({ operation: 'extend', name, token, ttl, timesOutAt });
   }
 
   release(name: string, token: string, heir?: string): Promise<boolean> {
@@ -136,24 +158,16 @@ export class Wire implements LockStore {
     this.#healed = true;
   }
 
-  /**
-   * Breaks the connection. Every request in flight fails. It reaches the server within a `share` of the time that it
-   * still has, or never.
-   */
+  /** Breaks the connection. Every request in flight fails. It reaches the server within a `share` of `timeout`, or never. */
   cut(share: number): void {
     for (const message of [...this.#pending]) {
-      this.#limit(message, share);
+      message.lostAfter = this.#world.now + share * grace * this.timeout;
       this.#fail(message, 'the connection was cut');
     }
     // The subscriber has missed all messages meanwhile. It wakes every waiting caller once it is connected again.
     for (const wake of this.#wakes.values()) {
       this.#world.in(20, () => this.#process.do('replies', () => wake()));
     }
-  }
-
-  /** Lets requests in flight reach the server only within the time that a failed request has. */
-  limitDelays(): void {
-    for (const message of this.#pending) this.#limit(message);
   }
 
   /** The process has died. Its requests are still in flight, but nobody awaits their answers. */
@@ -172,28 +186,39 @@ export class Wire implements LockStore {
     return this.#send({ operation: 'acquire', ...request, ...(isWatching && { call }) });
   }
 
-  #send<T extends Attempt | boolean>(request: Request): Promise<T> {
-    const { operation, token, ttl, limit = 1 } = request;
+  #send<T extends Attempt | boolean>(asked: Request): Promise<T> {
+    const { trace, now } = this.#world;
+    const request = Object.assign(asked, { number: trace.requests.length, sentAt: now });
+    const { operation, token, ttl, limit = 1, keep } = request;
     const shared = limit > 1 ? ` of ${limit}` : '';
+    const life = keep?.atLeast ? `at least ${keep.atLeast}` : ttl;
     return this.#transmit<T>(
-      () => `${operation} ${token.slice(0, 4)}${shared} ${ttl}`,
-      (answer, writes) => {
-        this.#checker?.requests.reachedServer(this.#process, request);
+      this.#nextFate(trace.add(request, this.#process.name, this.#server, now)),
+      () => `${operation} ${token.slice(0, 4)}${shared} ${life}`,
+      (answer, writes, stray) => {
+        const arrived = stray ? { ...request, stray } : request;
+        if (this.#checker?.conditions.forbid(arrived, this.#server)) return false;
+        if (stray) this.#world.log(`${stray} arrived`, this.#server.name);
         this.#server.receive(
-          request,
+          arrived,
           answer as (answer: Attempt | boolean | Error) => void,
           writes,
         );
+        return true;
       },
-    ).finally(() => this.#checker?.requests.settledAtServer(this.#process, request));
+    );
   }
 
   async #watch(name: string, wake: (news?: News) => void): Promise<AsyncDisposable> {
     const onRelease = () => this.#wakeUp(onRelease, wake);
     this.#hasTried = true;
     await this.#transmit<true>(
+      this.#nextFate(),
       () => 'watch',
-      (answer) => answer(true),
+      (answer) => {
+        answer(true);
+        return true;
+      },
     );
     this.#server.watchers.set(onRelease, name);
     this.#wakes.set(onRelease, wake);
@@ -226,9 +251,8 @@ export class Wire implements LockStore {
     }
   }
 
-  #nextFate(): Fate {
-    const next = this.#healed ? undefined : this.#fates.next();
-    const fate = next && !next.done ? next.value : prompt;
+  #nextFate(planned?: Fate): Fate {
+    const fate: Fate = planned ?? (this.#healed ? undefined : this.#fates.next().value) ?? prompt;
     this.#checker?.fairness.fateDecided(
       this.#process,
       fate,
@@ -237,47 +261,54 @@ export class Wire implements LockStore {
     return fate;
   }
 
-  /** @param carryOut executes the request. `writes` is the number of writes after which the server fails. */
-  #transmit<T>(
-    about: () => string,
-    carryOut: (answer: (answer: T | Error) => void, writes: number) => void,
-  ): Promise<T> {
-    const fate = this.#nextFate();
+  #transmit<T>(fate: Fate, about: () => string, carryOut: CarryOut<T>): Promise<T> {
     this.#world.log(fate.kind, this.#process.name, () => `${about()} ${JSON.stringify(fate)}`);
     return new Promise<T>((resolve, reject) => {
       const number = ++this.#sent;
-      const message = { number, about, reject, settled: false, lostAfter: Infinity };
+      const times = { lostAfter: Infinity, failedAt: Infinity };
+      const message = { number, about, reject, settled: false, ...times };
       this.#pending.add(message);
       if ('fails' in fate) this.#world.in(fate.fails, () => this.#fail(message, fate.kind));
-      const arrivals = arrivalsOf(fate, this.timeout);
       const writes = fate.kind === 'broken off' ? fate.writes : Infinity;
       const settle = (answer: T | Error) => () =>
         answer instanceof Error ? reject(answer) : resolve(answer);
-      for (const [index, ms] of arrivals.entries()) {
-        const last = index === arrivals.length - 1;
-        this.#arrive(message, ms, () =>
-          carryOut((answer) => {
-            const said = () => `${about()}: ${JSON.stringify(answer)}`;
-            const isBroken = answer instanceof Error;
-            if (isBroken) this.#checker?.fairness.serverFailed();
-            this.#world.log(isBroken ? 'failed half-way' : 'carried out', this.#server.name, said);
-            if (last && 'back' in fate) this.#reply(message, fate.back, settle(answer));
-          }, writes),
+      for (const [index, ms] of arrivalsOf(fate, this.timeout).entries()) {
+        const isAnswered = index === (fate.kind === 'sent again' ? 1 : 0);
+        const isCopy = fate.kind === 'duplicated' && index > 0;
+        const onAnswer = (answer: T | Error) => {
+          const said = () => `${about()}: ${JSON.stringify(answer)}`;
+          const isBroken = answer instanceof Error;
+          if (isBroken) this.#checker?.fairness.serverFailed();
+          this.#world.log(isBroken ? 'failed half-way' : 'carried out', this.#server.name, said);
+          if (isAnswered && 'back' in fate) this.#reply(message, fate.back, settle(answer));
+        };
+        // These travel on a connection that the client has given up, so they hold up no later message.
+        const isApart = isCopy || (fate.kind === 'late' && fate.share > 1);
+        this.#arrive(message, ms, isApart, () =>
+          carryOut(onAnswer, writes, isCopy ? 'copy' : this.#overdue(message)),
         );
       }
     });
   }
 
-  #arrive(message: Message, ms: number, then: () => void): void {
-    const at = Math.max(this.#world.now + ms, this.#ordered ? this.#lastArrival : 0);
-    this.#lastArrival = at;
+  #overdue({ failedAt }: Message): 'overdue' | undefined {
+    return this.#world.now > failedAt + grace * this.timeout + 1e-6 ? 'overdue' : undefined;
+  }
+
+  /** @param carryOut returns false if the message must not arrive. */
+  #arrive(message: Message, ms: number, isApart: boolean, carryOut: () => boolean): void {
+    const isInLine = this.#ordered && !isApart;
+    const at = Math.max(this.#world.now + ms, isInLine ? this.#lastArrival : 0);
+    if (isInLine) this.#lastArrival = at;
     this.#world.at(at, () => {
       if (at > message.lostAfter) return this.#fail(message, 'lost');
       if (this.#server.isDown) return this.#fail(message, 'the server is down');
       const overtaken = message.number < this.#reached;
       if (overtaken) this.#world.log('overtaken', this.#process.name, message.about);
       this.#reached = Math.max(this.#reached, message.number);
-      then();
+      if (carryOut()) return;
+      this.#world.log('dropped by the condition', this.#process.name, message.about);
+      this.#fail(message, 'lost');
     });
   }
 
@@ -288,14 +319,8 @@ export class Wire implements LockStore {
   }
 
   #fail(message: Message, reason: string): void {
-    this.#limit(message);
+    message.failedAt = Math.min(message.failedAt, this.#world.now);
     this.#settle(message, () => message.reject(new Error(reason)));
-  }
-
-  /** Gives the message a `share` of the time within which a failed request may still reach the server. */
-  #limit(message: Message, share = 1): void {
-    const end = this.#world.now + share * grace * this.timeout;
-    message.lostAfter = Math.min(message.lostAfter, end);
   }
 
   #settle(message: Message, how: () => void): void {
@@ -307,7 +332,7 @@ export class Wire implements LockStore {
 }
 
 /**
- * The delays, in milliseconds, after which a message reaches the server: none if it is lost, two if it is sent again.
+ * The delays, in milliseconds, after which a message reaches the server: none if it is lost, two if it is sent twice.
  */
 function arrivalsOf(fate: Fate, timeout: number): number[] {
   switch (fate.kind) {
@@ -315,6 +340,7 @@ function arrivalsOf(fate: Fate, timeout: number): number[] {
     case 'broken off':
       return [fate.there];
     case 'sent again':
+    case 'duplicated':
       return [fate.there, fate.there + fate.again];
     case 'request lost':
       return [];

@@ -1,5 +1,7 @@
 /** The simulated world: its time, which no process can read, and all events that are still to come. */
 
+import { type Plan, Trace } from './trace.js';
+
 export interface ScheduledEvent {
   readonly at: number;
   /** Undefined once the event is cancelled. */
@@ -12,9 +14,11 @@ export class World {
   readonly #agenda: ScheduledEvent[] = [];
   /** The kinds of events that have happened, for the statistics. */
   readonly occurred = new Set<string>();
+  readonly trace: Trace;
   readonly #narrate: ((line: string) => void) | undefined;
 
-  constructor(narrate?: (line: string) => void) {
+  constructor(narrate?: (line: string) => void, trace = new Trace()) {
+    this.trace = trace;
     this.#narrate = narrate;
   }
 
@@ -73,6 +77,19 @@ function settled(): Promise<void> {
 function next(): void {
   pending -= 1;
   resting.shift()?.();
+}
+
+export interface Randomness {
+  /** For tokens. */
+  random(): number;
+  /** For pauses and delays. */
+  jitter(): number;
+}
+
+/** The search changes one request at a time, so its runs must not differ in anything else. */
+export function randomnessOf({ seed, plan }: { seed: number; plan?: Plan }): Randomness {
+  const random = randomFrom(seed);
+  return { random, jitter: plan ? () => 0.4 : random };
 }
 
 /** Random numbers in [0, 1), which the same seed repeats (mulberry32). */

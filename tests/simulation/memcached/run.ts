@@ -6,7 +6,7 @@ import type { Lease, LockStore } from '../../../src/index.js';
 import type { CoreCopy, Environment } from '../core.js';
 import { must } from '../invariants.js';
 import { SimulatedProcess } from '../process.js';
-import { randomFrom, World } from '../world.js';
+import { randomFrom, type World } from '../world.js';
 import type { Call, MemcachedScript } from './scenarios.js';
 import { SimulatedMemcached } from './server.js';
 
@@ -34,11 +34,11 @@ export class MemcachedRun {
   constructor(
     makeCore: (environment: Environment) => CoreCopy,
     script: MemcachedScript,
-    narrate?: (line: string) => void,
+    world: World,
   ) {
     const random = randomFrom(script.seed);
     this.#script = script;
-    this.#world = new World(narrate);
+    this.#world = world;
     this.#server = new SimulatedMemcached(this.#world, script.tick);
     this.#start = (name) => {
       const process = new SimulatedProcess(name, this.#world, 1, makeCore({ random, warn() {} }));
@@ -132,7 +132,7 @@ export class MemcachedRun {
       if (this.#failure) throw this.#failure;
       const holder = this.#server.item('dlock:lock')?.value;
       for (const [{ held, token }, { name }] of this.#leases) {
-        must(!held || token === holder, 'a held lease is also held in the store', name);
+        must(!held || token === holder, 'the store keeps a lease until its deadline', name);
       }
     }
   }

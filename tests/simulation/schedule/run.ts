@@ -5,7 +5,8 @@
 import type { CoreCopy, Environment } from '../core.js';
 import { must } from '../invariants.js';
 import { SimulatedServer } from '../server.js';
-import { randomFrom, World } from '../world.js';
+import { longestDelay } from '../trace.js';
+import { randomnessOf, type World } from '../world.js';
 import { type Fault, History, hasReported, hasSucceeded, type Run } from './history.js';
 import { Member, type Surroundings } from './member.js';
 import { type Action, type Body, type FleetScript, firstDue } from './script.js';
@@ -23,25 +24,22 @@ export class FleetRun {
   #isOver = false;
   #failure: unknown;
 
-  constructor(
-    makeCore: (environment: Environment) => CoreCopy,
-    script: FleetScript,
-    narrate?: (line: string) => void,
-  ) {
-    const random = randomFrom(script.seed);
+  constructor(makeCore: (environment: Environment) => CoreCopy, script: FleetScript, world: World) {
+    const randomness = randomnessOf(script);
     this.#script = script;
-    this.#world = new World(narrate);
+    this.#world = world;
     this.#store = new SimulatedServer('store', this.#world, script.store);
     this.#history = new History(script, this.#world, this.#store);
     this.#bodies = script.bodies.values();
     const around: Surroundings = {
       history: this.#history,
       store: this.#store,
-      random,
+      random: randomness.jitter,
       nextBody: (member, run) => this.#nextBody(member, run),
       fail: (violation) => this.fail(violation),
     };
-    this.#startProcess = (server) => new Member(server, makeCore({ random, warn() {} }), around);
+    this.#startProcess = (server) =>
+      new Member(server, makeCore({ ...randomness, warn() {} }), around);
   }
 
   fail(failure: unknown): void {
@@ -51,6 +49,7 @@ export class FleetRun {
   async play(): Promise<ReadonlySet<string>> {
     const { clocks, steps, timetable, options } = this.#script;
     for (const server of clocks.keys()) this.#startProcess(server);
+    this.#noteFaultsOfPlan();
     let time = 0;
     for (const { after, server, action } of steps) {
       time += after;
@@ -62,6 +61,12 @@ export class FleetRun {
     judge(this.#history, this.#store, this.#calmAt);
     await this.#stopAll();
     return this.#world.occurred;
+  }
+
+  /** The search does not judge how soon a run ends. Each fault of its plan is over within `longestDelay`. */
+  #noteFaultsOfPlan(): void {
+    const { plan } = this.#script;
+    if (plan && Object.keys(plan.fates).length > 0) this.#note('freeze', firstDue + longestDelay);
   }
 
   /** Without `maxHold`, `stop` waits for a body that hangs. */

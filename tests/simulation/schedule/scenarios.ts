@@ -65,6 +65,7 @@ const store = {
   shares: some(false),
   fences: some(false),
   knowsLife: fc.boolean(),
+  keeps: fc.boolean(),
   step: some(1, 1, 1_000),
   latency: some(2, 20),
 };

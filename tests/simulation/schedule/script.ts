@@ -1,5 +1,6 @@
 /** A script for a fleet: servers with the same schedules, what their bodies do, and which faults occur. In milliseconds. */
 import type { Memory, ServerTraits } from '../server.js';
+import type { Plan } from '../trace.js';
 
 export interface FleetScript {
   /** For the random numbers of the library and of the network. */
@@ -31,6 +32,7 @@ export interface FleetScript {
   /** What goes wrong in each body of the first run: it throws on the first server or on all, or stops its process. */
   readonly flaw?: 'broken server' | 'always throws' | 'stops its process' | undefined;
   readonly steps: readonly Step[];
+  readonly plan?: Plan;
 }
 
 export interface Body {

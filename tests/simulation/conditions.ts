@@ -1,0 +1,60 @@
+/**
+ * The only limit on when a request may arrive: the condition under "Late requests" in docs/guarantees.md. The wire drops
+ * a request that would break it, and delivers all others, however late they are.
+ *
+ * What shortens a lease is judged by the calls of the program. If the requests alone decided it, a library that forgot
+ * `keep` would be excused.
+ */
+import { doneToken } from '../../src/base/arguments/names.js';
+import type { Request, SimulatedServer } from './server.js';
+import type { Servers } from './servers.js';
+import type { TokenHistory } from './token-history.js';
+import { grace } from './wire.js';
+import type { World } from './world.js';
+
+export class Conditions {
+  readonly #world: World;
+  readonly #servers: Servers;
+  readonly #tokens: TokenHistory;
+  readonly #timeout: number;
+
+  constructor(world: World, servers: Servers, tokens: TokenHistory, timeout: number) {
+    this.#world = world;
+    this.#servers = servers;
+    this.#tokens = tokens;
+    this.#timeout = timeout;
+  }
+
+  /** Whether the request must not reach the server now. */
+  forbid(request: Request, server: SimulatedServer): boolean {
+    if (request.operation === 'acquire') return request.stray === 'copy' && !server.traits.keeps;
+    if (!this.#shortens(request, server) || !this.#isOutOfHand(request)) return false;
+    return server.log.some(
+      ({ name, token, operation, number = 0 }) =>
+        name === request.name &&
+        token === request.token &&
+        operation !== 'release' &&
+        number > (request.number ?? Infinity),
+    );
+  }
+
+  #shortens({ operation, token, keep }: Request, server: SimulatedServer): boolean {
+    // A quorum releases the votes of a lost round, and asks again with the same token.
+    if (operation === 'release') return this.#servers.isQuorum && token !== doneToken;
+    if (operation !== 'extend' || keep?.atLeast) return false;
+    const isAdoption = keep !== undefined;
+    // `recordIn` writes a mark with a longer life, and then shortens it.
+    const isMeant = isAdoption || token === doneToken || this.#tokens.isShortened(token);
+    return isMeant || !server.traits.keeps;
+  }
+
+  /** Whether the process that sends the later request cannot know that this one may still arrive. */
+  #isOutOfHand({ stray, token, sentAt = 0 }: Request): boolean {
+    // All processes use the token of a mark.
+    if (stray || token === doneToken) return true;
+    const handedOverAt = this.#tokens.handOverSince(token, sentAt) ?? Infinity;
+    // On a single server, `adopt` even allows for a request that arrives within `timeout`.
+    const allowed = this.#servers.isQuorum ? 0 : grace * this.#timeout;
+    return this.#world.now >= handedOverAt + allowed;
+  }
+}

@@ -1,0 +1,40 @@
+/** Checks the locks that must stay taken although no lease holds them, such as the mark of a period. */
+import { type Invariant, must } from './invariants.js';
+import type { Servers } from './servers.js';
+import type { World } from './world.js';
+
+interface KeptLock {
+  readonly name: string;
+  readonly token: string;
+  /** In true time. */
+  readonly until: number;
+}
+
+export class KeptLocks {
+  readonly #world: World;
+  readonly #servers: Servers;
+  readonly #locks = new Map<KeptLock, Invariant>();
+
+  constructor(world: World, servers: Servers) {
+    this.#world = world;
+    this.#servers = servers;
+  }
+
+  add(invariant: Invariant, lock: KeptLock): void {
+    this.#locks.set(lock, invariant);
+  }
+
+  /** The program has given up all locks of this token. */
+  remove(token: string): void {
+    for (const lock of this.#locks.keys()) if (lock.token === token) this.#locks.delete(lock);
+  }
+
+  /** Called after each step. */
+  check(): void {
+    for (const [{ name, token, until }, invariant] of this.#locks) {
+      if (until <= this.#world.now || this.#servers.haveForgotten) continue;
+      const end = this.#servers.endOf(name, token);
+      must(end >= until, invariant, `${token.slice(0, 4)} has the lock until ${end}, not ${until}`);
+    }
+  }
+}
