@@ -1,6 +1,6 @@
 # Runs that take too long for every push: all tests with DLOCK_ALL_CASES, which adds the nightly files of
-# tests/support/suites.ts; workers under kills, stops and cuts on real servers; many runs of the simulation; the
-# mutants that it must catch; and the stores with the latest clients.
+# tests/support/suites.ts; workers under kills, stops and cuts on real servers; many runs of the simulation, and its
+# search with more faults; the mutants that both must catch; and the stores with the latest clients.
 name: Nightly
 
 on:
@@ -41,6 +41,8 @@ jobs:
             run: npm run stress -- weather --seed ${{ github.run_number }}
           - what: simulation
             run: npm run stress -- simulation ${{ github.run_number }}
+          - what: search
+            run: npm run stress -- search --deep
           - what: mutants
             run: npm run stress -- mutants
           - what: latest clients

@@ -8,9 +8,14 @@ import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { weatherMutants } from '../stress/weather/mutants.js';
 import { mutantGroups } from './mutant-groups.js';
+import { searchMutants } from './search/mutants.js';
 
 test('each mutant matches the source in exactly one place', async () => {
-  const all = [...mutantGroups.flatMap(({ mutants }) => mutants), ...weatherMutants];
+  const all = [
+    ...mutantGroups.flatMap(({ mutants }) => mutants),
+    ...searchMutants,
+    ...weatherMutants,
+  ];
   for (const { name, file, text } of all) {
     const source = await readFile(new URL(`../../src/${file}`, import.meta.url), 'utf8');
     assert.equal(source.split(text).length - 1, 1, `${name}: ${text} in ${file}`);

@@ -1,34 +1,60 @@
 /**
  * `npm run stress mutants`: breaks the code in one way after another, and checks that the simulation notices each. Exits with
  * 1 if a mutant survives. Arguments select mutants by a part of their name or file, or by their group: `server`,
- * `core`, `waiting`, `load`, `sharing`, `several`, `quorum`, `outages`, `memcached` or `schedule`.
+ * `core`, `waiting`, `load`, `sharing`, `several`, `quorum`, `outages`, `memcached`, `schedule` or `search`.
  */
+import type fc from 'fast-check';
 import { compileCore, type Mutant } from './core.js';
 import { Violation } from './invariants.js';
 import { mutantGroups } from './mutant-groups.js';
 import { regressions } from './regressions.js';
-import { type MakeCore, play } from './run.js';
+import { type AnyScript, type MakeCore, play } from './run.js';
 import { scripts } from './scenarios.js';
+import type { Script } from './script.js';
+import { searchMutants } from './search/mutants.js';
+import { scenarioCalled } from './search/scenarios.js';
+import { type Scenario, search } from './search/search.js';
 import { simulate } from './simulate.js';
 
 /** The number of runs in which a mutant must be caught, and their seed. */
 const { DLOCK_SIMULATION_RUNS: runs = '50000', DLOCK_SIMULATION_SEED: seed = '1' } = process.env;
 
-/** Not a mutant of the library: here, the simulated server takes a lock in two writes, and may fail in between. */
-const carelessServer = {
-  group: 'server',
-  name: 'a server that fails in the middle of an acquire leaves a holder that keeps nobody out',
-  mutant: undefined,
-  scripts: scripts.core.map((script) => ({
-    ...script,
-    server: { ...script.server, careless: true },
-  })),
-};
+interface Hunt {
+  readonly group: string;
+  readonly name: string;
+  /** Absent if the fault is in the simulated server. */
+  readonly mutant?: Mutant;
+  /** Resolves to the error that has revealed the fault, if there was one, and to the number of runs until then. */
+  find(makeCore: MakeCore): Promise<{ runs: number | 'replay'; error: unknown }>;
+}
 
-const all = [
-  carelessServer,
+const regrant = scenarioCalled('a place that passes to a caller with a longer ttl');
+const { server } = regrant.script as Script;
+
+const all: Hunt[] = [
+  {
+    group: 'server',
+    name: 'a server that fails in the middle of an acquire leaves a holder that keeps nobody out',
+    find: atRandom(
+      scripts.core.map((script) => ({ ...script, server: { ...script.server, careless: true } })),
+    ),
+  },
   ...mutantGroups.flatMap(({ group, mutants, scripts }) =>
-    mutants.map((mutant: Mutant) => ({ group, name: mutant.name, mutant, scripts })),
+    mutants.map((mutant) => ({ group, name: mutant.name, mutant, find: atRandom(scripts) })),
+  ),
+  {
+    group: 'search',
+    name: 'a server leaves the expiry unchanged if an attempt is repeated',
+    find: bySearch({
+      ...regrant,
+      script: { ...(regrant.script as Script), server: { ...server, ignoresRepeats: true } },
+    }),
+  },
+  ...searchMutants.flatMap((mutant) =>
+    mutant.scenarios.map((title) => {
+      const name = `${mutant.name} (${title})`;
+      return { group: 'search', name, mutant, find: bySearch(scenarioCalled(title)) };
+    }),
   ),
 ];
 const selectors = process.argv.slice(2);
@@ -40,23 +66,35 @@ const selected = all.filter(
 
 const width = Math.max(...selected.map(({ name }) => name.length));
 let survivors = 0;
-for (const { name, mutant, scripts } of selected) {
-  const makeCore = await compileCore(mutant);
-  const replayed = await replay(makeCore);
-  const { runs: needed, error } = replayed
-    ? { runs: 'replay', error: replayed }
-    : await simulate(makeCore, {
-        scripts,
-        runs: Number(runs),
-        seed: Number(seed),
-        stopsAtFirst: true,
-      });
+for (const { name, mutant, find } of selected) {
+  const { runs: needed, error } = await find(await compileCore(mutant));
   const caught = error instanceof Violation ? error.invariant : error && `${error}`.split('\n')[0];
   if (!error) survivors += 1;
   console.log(`${name.padEnd(width)}  ${`${needed}`.padStart(6)}  ${caught ?? 'SURVIVED'}`);
 }
 console.log(`${selected.length - survivors} of ${selected.length} mutants caught`);
 if (survivors > 0) process.exitCode = 1;
+
+function atRandom(scripts: fc.Arbitrary<AnyScript>): Hunt['find'] {
+  return async (makeCore) => {
+    const error = await replay(makeCore);
+    if (error) return { runs: 'replay', error };
+    return simulate(makeCore, {
+      scripts,
+      runs: Number(runs),
+      seed: Number(seed),
+      stopsAtFirst: true,
+    });
+  };
+}
+
+/** Allows two faults, and replays nothing: the search must find the mutant by itself. */
+function bySearch(scenario: Scenario): Hunt['find'] {
+  return async (makeCore) => {
+    const { runs, failure } = await search(makeCore, scenario, 2);
+    return { runs, error: failure?.error };
+  };
+}
 
 /** Plays the scripts that have found a fault before. */
 async function replay(makeCore: MakeCore): Promise<unknown> {

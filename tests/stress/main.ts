@@ -3,6 +3,7 @@ import { execaNode } from 'execa';
 
 const runs: Record<string, string> = {
   simulation: '../simulation/main.ts',
+  search: '../simulation/search/main.ts',
   mutants: '../simulation/mutants.ts',
   chaos: 'chaos/main.ts',
   soak: 'chaos/soak.ts',
