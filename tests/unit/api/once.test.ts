@@ -249,3 +249,39 @@ test('once does not repeat the mark on a store that has been closed', async () =
   });
   assert.ok(clock.monotonic() - start < 1_000);
 });
+
+describe('if a late attempt takes the period just before the mark', () => {
+  /** A store on which another token gets the period for `ttl`, as soon as the runner has released it. */
+  const blockedFor = (ttl: number) =>
+    altered(store, {
+      async release(name, token) {
+        const wasHeld = await store.release(name, token);
+        if (wasHeld && name !== 'hook') await store.acquire(name, 'late', ttl);
+        return wasHeld;
+      },
+    });
+
+  test('`once` marks the period when that attempt has expired', async () => {
+    assert.deepEqual(await clock.passing(once(blockedFor(30_000), 'hook', 'id', () => 1)), ran);
+    assert.deepEqual(await run(), done);
+  });
+
+  test('`once` gives up after about half a minute, whatever its ttl', async () => {
+    const start = clock.monotonic();
+    const running = once(blockedFor(3_600_000), 'hook', 'id', () => 1, { ttl: '1h' });
+    await assert.rejects(clock.passing(running), /The work was done.*Somebody took/);
+    assert.ok(clock.monotonic() - start < 35_000);
+  });
+
+  test('`once` gives up as soon as its signal aborts', async () => {
+    const controller = new AbortController();
+    const { signal } = controller;
+    const running = once(blockedFor(30_000), 'hook', 'id', () => 1, { signal });
+    const rejected = assert.rejects(running, /The work was done/);
+    await clock.advance(5_000);
+    const abortedAt = clock.monotonic();
+    controller.abort();
+    await clock.passing(rejected);
+    assert.equal(clock.monotonic(), abortedAt);
+  });
+});

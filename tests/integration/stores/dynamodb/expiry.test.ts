@@ -87,3 +87,15 @@ test('dynamodb: an extension does not bring back a lock that is deleted after it
   beforeWrite(remove);
   assert.equal(await store.extend(lock, holder, minute), false);
 });
+
+test('dynamodb: no write repeats an earlier state, on which a late copy of another write would succeed', async () => {
+  await store.acquire(lock, holder, minute);
+  const states = new Set<string | undefined>();
+  // The service tells whole seconds, so most of these extensions write the same expiry.
+  for (let count = 0; count < 5; count++) {
+    await store.extend(lock, holder, minute);
+    const { Item } = await client.getItem({ TableName, Key: key(), ConsistentRead: true });
+    states.add(Item?.dlock?.S);
+  }
+  assert.equal(states.size, 5);
+});

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, afterEach, beforeEach, mock, test } from 'node:test';
+import { acquire, adopt } from 'dlock-js';
 import { EtcdStore } from 'dlock-js/etcd';
 import { brokenToken } from '../../../../src/base/arguments/names.js';
 import type { Json } from '../../../../src/stores/etcd/answers.js';
@@ -65,6 +66,11 @@ const isWrite = (_: string, { success }: Json) =>
 function secondWrite(): Trap['matches'] {
   let writes = 0;
   return (path, body) => isWrite(path, body) && ++writes === 2;
+}
+
+function secondRead(): Trap['matches'] {
+  let reads = 0;
+  return (path, body) => path === 'kv/txn' && !isWrite(path, body) && ++reads === 2;
 }
 
 const stored = async () => (await keysUnder(url, `dlock:${lock}`))[0];
@@ -229,4 +235,38 @@ test('etcd: --break changes nothing if the lock has gone to another holder', asy
   await store.acquire(lock, thief, minute);
   assert.equal(await inspector.replace(lock, seen, brokenToken), false);
   assert.equal((await stored())?.value, thief);
+});
+
+/** Sends a request twice, and returns the second answer, as a proxy does after it has lost the first. */
+const twice: Trap['instead'] = (send) => send().then(send);
+
+test('a lock stays taken if a proxy repeats the transaction that takes it', async () => {
+  intercept(isWrite, twice);
+  assert.equal((await store.acquire(lock, holder, minute)).granted, true);
+  await store.settled();
+  assert.equal((await stored())?.value, holder);
+});
+
+test('a lock stays taken if a proxy repeats the transaction that changes its ttl', async () => {
+  await store.acquire(lock, holder, minute);
+  intercept(isWrite, twice);
+  // The store revokes unused leases a moment later. A further round would move the lock again, and must not be faster.
+  before(secondRead(), () => store.settled());
+  assert.equal(await store.extend(lock, holder, 2 * minute), true);
+  traps.clear();
+  await store.settled();
+  assert.equal((await stored())?.value, holder);
+});
+
+test("an adoption voids the last holder's change of the ttl, even if it needs no new lease itself", async () => {
+  const lease = await acquire(store, lock, { ttl: minute, renew: false });
+  const ticket = { name: lock, token: lease.token, ttl: minute, fence: lease.fence };
+  let adoptedLease: string | undefined;
+  before(isWrite, async () => {
+    lease.handOver();
+    assert.ok(await adopt(other, ticket, { renew: false }));
+    adoptedLease = (await stored())?.lease;
+  });
+  await assert.rejects(lease.extend(2 * minute), { code: 'ERR_DLOCK_LEASE_LOST' });
+  assert.equal((await stored())?.lease, adoptedLease);
 });

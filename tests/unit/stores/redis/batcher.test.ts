@@ -24,3 +24,27 @@ test('a value that merely converts to 1 does not confirm a request', async () =>
     assert.deepEqual(await answersTo([answer, 1]), ['sent alone', 1], JSON.stringify(answer));
   }
 });
+
+/** What two requests get, whose batch fails with this error reply, and which get a no and a yes when sent alone. */
+async function outcomesAfter(message: string): Promise<unknown[]> {
+  const batcher = new Batcher(() => Promise.reject(new Error(message)), 2);
+  const sent = [0, 1].map((answer) => batcher.send([`${answer}`], [], async () => answer));
+  return Promise.all(sent.map((answer) => answer.catch((error) => error.message)));
+}
+
+test('a no does not count if a proxy may have passed the batch on before its error', async () => {
+  for (const message of ['ERR Connection reset by peer', 'ERR Broken pipe', 'ERR unknown']) {
+    assert.deepEqual(await outcomesAfter(message), [message, 1]);
+  }
+});
+
+test('a no counts if the batch was certainly refused', async () => {
+  for (const message of [
+    'ERR Connection refused',
+    'ERR keys must be in the same slot',
+    "CROSSSLOT Keys in request don't hash to the same slot",
+    'NOPERM No permissions to access a key',
+  ]) {
+    assert.deepEqual(await outcomesAfter(message), [0, 1], message);
+  }
+});

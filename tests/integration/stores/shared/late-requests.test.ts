@@ -1,0 +1,195 @@
+/** On every store, a renewal or an attempt that arrives late does not shorten a lease. */
+import assert from 'node:assert/strict';
+import { randomBytes, randomUUID } from 'node:crypto';
+import { describe, test } from 'node:test';
+import { adopt, type Lease, type LockStore, tryAcquire } from 'dlock-js';
+import { MemoryStore } from 'dlock-js/memory';
+import { eventually, thief } from '../../../../src/testing/fixture.js';
+import { everyStore, open, type StoreKind, stores } from '../../../support/every-store.js';
+import { lateLink } from '../../../support/late-link.js';
+
+const [short, hour] = [3_000, 3_600_000];
+const newToken = () => randomBytes(16).toString('hex');
+
+interface Scene {
+  readonly store: LockStore;
+  /** The store of another process. */
+  readonly other: LockStore;
+  readonly name: string;
+  readonly limit: number;
+}
+
+/** Memcached and etcd do not tell a lease's expiry in the request that changes it. */
+const comparesExpiries = (kind?: StoreKind) => kind !== stores.memcache && kind !== stores.etcd;
+
+async function take(store: LockStore, { name, limit }: Scene, ttl: number): Promise<Lease> {
+  const lease = await tryAcquire(store, name, { ttl, limit, renew: false });
+  assert.ok(lease);
+  return lease;
+}
+
+function ask(
+  store: LockStore,
+  { name, limit }: Scene,
+  token: string,
+  ttl: number,
+  patience?: number,
+) {
+  return limit > 1 && store.acquireShared
+    ? store.acquireShared(name, token, ttl, limit, patience)
+    : store.acquire(name, token, ttl, patience);
+}
+
+function expiry({ other }: Scene, name: string): Promise<void> {
+  const isTaken = async () => (await other.acquire(name, thief, hour)).granted;
+  return eventually(`${name} expires`, isTaken, 60_000);
+}
+
+/** Asserts that the lock is still taken when a later lock with the short ttl has expired. */
+async function assertOutlastsShort(scene: Scene): Promise<void> {
+  const { other, name } = scene;
+  // A store that counts whole seconds may let the later lock expire first, unless that has a second more.
+  await other.acquire(`${name} timer`, newToken(), short + 1_000);
+  await expiry(scene, `${name} timer`);
+  assert.equal((await other.acquire(name, thief, hour)).granted, false);
+}
+
+interface Case {
+  readonly title: string;
+  readonly appliesTo?: (kind: StoreKind | undefined, limit: number) => boolean;
+  run(scene: Scene): Promise<void>;
+}
+
+const repeatedAttempts = [undefined, hour].flatMap((patience): Case[] => {
+  const attempt = patience ? 'attempt of a waiting caller' : 'try';
+  const repeat = (first: number, second: number) => async (scene: Scene) => {
+    const token = newToken();
+    assert.equal((await ask(scene.store, scene, token, first)).granted, true);
+    assert.equal((await ask(scene.other, scene, token, second, patience)).granted, true);
+    await assertOutlastsShort(scene);
+  };
+  return [
+    {
+      title: `a repeated ${attempt} with a shorter ttl leaves the expiry`,
+      run: repeat(hour, short),
+    },
+    {
+      title: `a repeated ${attempt} gets its whole ttl`,
+      appliesTo: comparesExpiries,
+      run: repeat(short, hour),
+    },
+  ];
+});
+
+const cases: Case[] = [
+  {
+    title: "the last holder's renewal does not shorten an adopted lease",
+    async run(scene) {
+      const link = lateLink(scene.store);
+      const lease = await take(link.store, scene, short);
+      const held = link.holdNext('hangs');
+      lease.extend().catch(() => {});
+      const arrive = await held;
+      const adopted = await adopt(scene.other, lease.handOver(), { renew: false });
+      await adopted?.extend(hour);
+      assert.equal(await arrive(), true);
+      await assertOutlastsShort(scene);
+    },
+  },
+  ...(['fails', 'is sent twice'] as const).flatMap((lateness) =>
+    Object.entries({
+      'a longer ttl': (lease: Lease) => lease.extend(hour),
+      'a release with `after`': (lease: Lease) => lease.release({ after: hour }),
+    }).map(
+      ([what, lengthen]): Case => ({
+        title: `a renewal that ${lateness}, and arrives late, does not undo ${what}`,
+        // On the other stores, the copy of a write fails its compare-and-swap. This link cannot copy a single write.
+        appliesTo: (kind) => lateness === 'fails' || comparesExpiries(kind),
+        async run(scene) {
+          const link = lateLink(scene.store);
+          const lease = await take(link.store, scene, short);
+          const held = link.holdNext(lateness);
+          await lease.extend().catch(() => {});
+          await lengthen(lease);
+          assert.equal(await (await held)(), true);
+          await assertOutlastsShort(scene);
+        },
+      }),
+    ),
+  ),
+  ...repeatedAttempts,
+  {
+    title:
+      'a token that has a place in the queue gets its whole ttl, although a copy of its attempt has taken the lock',
+    appliesTo: comparesExpiries,
+    async run(scene) {
+      const { store, other, name } = scene;
+      const [holder, token] = [newToken(), newToken()];
+      const isGranted = async (by: LockStore, ttl: number) =>
+        (await ask(by, scene, token, ttl, hour)).granted;
+      await other.acquire(name, holder, hour);
+      assert.equal(await isGranted(store, short), false);
+      await other.release(name, holder);
+      await eventually('the copy takes the lock', () => isGranted(other, short));
+      await eventually('the token is granted the lock again', () => isGranted(store, hour));
+      await assertOutlastsShort(scene);
+    },
+  },
+  {
+    title: 'an extension with a shorter ttl still shortens a lease',
+    async run(scene) {
+      await (await take(scene.store, scene, hour)).extend(short);
+      await expiry(scene, scene.name);
+    },
+  },
+  {
+    title: 'an adoption with a shorter ttl still shortens a lease',
+    async run(scene) {
+      const ticket = (await take(scene.store, scene, hour)).handOver();
+      assert.ok(await adopt(scene.other, ticket, { ttl: short, renew: false }));
+      await expiry(scene, scene.name);
+    },
+  },
+  {
+    title: 'a ticket has expired although a late attempt has taken the lock again for its token',
+    // Redis keeps only the last fence of a shared lock.
+    appliesTo: (kind, limit) => kind?.hasFences !== false && (limit === 1 || kind !== stores.redis),
+    async run(scene) {
+      const { store, other, name } = scene;
+      const ticket = (await take(store, scene, hour)).handOver();
+      // Like an expiry, this ends the lease without telling a process.
+      assert.equal(await other.release(name, ticket.token), true);
+      assert.equal((await ask(store, scene, ticket.token, hour)).granted, true);
+      assert.equal(await adopt(other, ticket), null);
+    },
+  },
+];
+
+/** @param kind undefined for the memory store. */
+function* casesOf(store: LockStore, other: LockStore, kind?: StoreKind) {
+  for (const limit of kind?.canShare === false ? [1] : [1, Infinity]) {
+    for (const { title, appliesTo, run } of cases) {
+      if (appliesTo?.(kind, limit) === false) continue;
+      const scene = { store, other, name: randomUUID(), limit };
+      yield [`${limit > 1 ? 'shared: ' : ''}${title}`, () => run(scene)] as const;
+    }
+  }
+}
+
+describe('late requests', { concurrency: 2 }, () => {
+  test('memory', { concurrency: true }, async (t) => {
+    const store = new MemoryStore();
+    await Promise.all([...casesOf(store, store)].map(([title, run]) => t.test(title, run)));
+  });
+
+  for (const kind of everyStore) {
+    test(kind.kind, { skip: kind.skip ?? false, concurrency: true }, async (t) => {
+      await using running = await kind.start();
+      await using store = await open(running.url, { timeout: 15_000 });
+      await using other = await open(running.url, { timeout: 15_000 });
+      // The short leases must not wait for the first login.
+      for (const each of [store, other]) await (await tryAcquire(each, randomUUID()))?.release();
+      await Promise.all([...casesOf(store, other, kind)].map(([title, run]) => t.test(title, run)));
+    });
+  }
+});

@@ -1,0 +1,36 @@
+/** A way to one of Dlock's own stores on which an extension can be late. Unlike other wrappers, it passes `keep` on. */
+import { extendKeeping, type Keep, markFollowsKeep } from '../../src/base/keep.js';
+import type { LockStore } from '../../src/store.js';
+import { altered } from '../../src/testing/fixture.js';
+import { cut, never } from './scripted-store.js';
+
+/** What the caller gets for an extension that arrives late: no answer, an error, or the answer to another copy. */
+export type Lateness = 'hangs' | 'fails' | 'is sent twice';
+
+export interface LateLink {
+  readonly store: LockStore;
+  /** Holds the next extension back. Once that has been sent, resolves to a function that lets it arrive. */
+  holdNext(lateness: Lateness): Promise<() => Promise<boolean>>;
+}
+
+export function lateLink(target: LockStore): LateLink {
+  let trap: ((send: () => Promise<boolean>) => Promise<boolean>) | undefined;
+  const store = altered(target, {
+    extend(name, token, ttl, limit, owner, keep?: Keep) {
+      const send = () => extendKeeping(target, [name, token, ttl, limit, owner], keep);
+      const sprung = trap;
+      trap = undefined;
+      return sprung ? sprung(send) : send();
+    },
+  });
+  markFollowsKeep(store);
+  const holdNext: LateLink['holdNext'] = (lateness) =>
+    new Promise((resolve) => {
+      trap = (send) => {
+        resolve(send);
+        if (lateness === 'is sent twice') return send();
+        return lateness === 'hangs' ? never : Promise.reject(cut);
+      };
+    });
+  return { store, holdNext };
+}
