@@ -3,7 +3,8 @@ import { clock, idlePause } from './time/clock.js';
 
 /**
  * Requests that may still take effect. A request in flight may be carried out at any time, since a client may queue it
- * (while it is offline, for instance). A request that has failed is carried out within `timeout`, or never.
+ * (while it is offline, for instance). A request that has failed is expected within `timeout`, or never. "Late requests"
+ * in docs/guarantees.md says what a later one can do.
  */
 export class PendingRequests {
   readonly #timeout: number;

@@ -297,9 +297,8 @@ export class Wire implements LockStore {
 
   /** @param carryOut returns false if the message must not arrive. */
   #arrive(message: Message, ms: number, isApart: boolean, carryOut: () => boolean): void {
-    const isInLine = this.#ordered && !isApart;
-    const at = Math.max(this.#world.now + ms, isInLine ? this.#lastArrival : 0);
-    if (isInLine) this.#lastArrival = at;
+    const at = Math.max(this.#world.now + ms, this.#ordered ? this.#lastArrival : 0);
+    if (!isApart) this.#lastArrival = at;
     this.#world.at(at, () => {
       if (at > message.lostAfter) return this.#fail(message, 'lost');
       if (this.#server.isDown) return this.#fail(message, 'the server is down');

@@ -240,14 +240,14 @@ test('etcd: --break changes nothing if the lock has gone to another holder', asy
 /** Sends a request twice, and returns the second answer, as a proxy does after it has lost the first. */
 const twice: Trap['instead'] = (send) => send().then(send);
 
-test('a lock stays taken if a proxy repeats the transaction that takes it', async () => {
+test('etcd: a lock stays taken if a proxy repeats the transaction that takes it', async () => {
   intercept(isWrite, twice);
   assert.equal((await store.acquire(lock, holder, minute)).granted, true);
   await store.settled();
   assert.equal((await stored())?.value, holder);
 });
 
-test('a lock stays taken if a proxy repeats the transaction that changes its ttl', async () => {
+test('etcd: a lock stays taken if a proxy repeats the transaction that changes its ttl', async () => {
   await store.acquire(lock, holder, minute);
   intercept(isWrite, twice);
   // The store revokes unused leases a moment later. A further round would move the lock again, and must not be faster.
@@ -258,7 +258,7 @@ test('a lock stays taken if a proxy repeats the transaction that changes its ttl
   assert.equal((await stored())?.value, holder);
 });
 
-test("an adoption voids the last holder's change of the ttl, even if it needs no new lease itself", async () => {
+test("etcd: an adoption voids the last holder's change of the ttl, even if it needs no new lease itself", async () => {
   const lease = await acquire(store, lock, { ttl: minute, renew: false });
   const ticket = { name: lock, token: lease.token, ttl: minute, fence: lease.fence };
   let adoptedLease: string | undefined;
