@@ -6,20 +6,22 @@
  * and a wrapper or a subclass may change the ttl, which `keep` would override.
  */
 
-/** Without `atLeast`, the extension is an adoption. It then sets the expiry, even to an earlier time. */
+/** Without `atLeast`, the extension sets the expiry, even to an earlier time. */
 export interface Keep {
   /** Replaces the ttl: the lease expires in this many milliseconds, or when it would have, if that is later. */
   readonly atLeast?: number;
+  /** Set by `adopt`, and by a release that leaves the lock taken for a while. */
+  readonly purpose?: 'adopt' | 'release';
   /**
    * The fence of the adopted ticket. If the token holds the lock with a higher one, the lease has expired, and a late
    * attempt has taken the lock again. The store then answers false.
    */
   readonly fence?: number | undefined;
   /**
-   * Whether a later extension may exist, because the caller has given up or handed the lease over. Memcached and etcd
-   * cannot compare expiries. They ask this after they have read the lock, and then write nothing.
+   * Memcached and etcd cannot compare expiries, so any write may undo a later extension. They call this after they have
+   * read the lock. If it returns false, they write nothing, and only answer whether the token holds the lock.
    */
-  readonly isOutdated?: () => boolean;
+  readonly mayWrite?: () => boolean;
 }
 
 interface Store {

@@ -82,7 +82,7 @@ export class LeaseState implements LocalLease {
     this.request = request;
     this.ttl = request.ttl;
     this.deadline = deadlineOf(request.since, request.life);
-    this.#askedUntil = request.since + request.longestTtl;
+    this.#askedUntil = request.since + Math.max(request.ttl, request.lastHoldersTtl);
     this.#isRenewed = isRenewed;
     this.#renewAt = this.#nextRenewal(request.since, request.life);
     this.#handle = handle;

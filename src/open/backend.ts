@@ -117,8 +117,7 @@ export interface Probe {
  * stores that have no cheaper ping.
  */
 export function pingByExtension(store: LockStore): Probe['ping'] {
-  // On Redis, an answer that comes after the ttl and a reconnection would count as an error.
-  return (lock) => store.extend(lock, 'nobody', 3_600_000);
+  return (lock) => store.extend(lock, 'nobody', 1);
 }
 
 /** A store whose client the command can use directly. */

@@ -42,7 +42,6 @@ interface AskOptions {
 
 interface ExtendOptions extends Pick<AskOptions, 'timeout' | 'signal'> {
   readonly owner?: LeaseOwner | undefined;
-  /** Without `atLeast`, the extension sets the expiry, even to an earlier time. */
   readonly keep?: Keep | undefined;
 }
 
@@ -63,8 +62,10 @@ export class LockRequest implements Lock {
   extensions = new PendingExtensions();
   /** How long the lease certainly lives, counted from the request that was granted. */
   life: number;
+  /** For an adopted lease: the ticket's ttl, which a late renewal by the last holder may still set. */
+  lastHoldersTtl = 0;
   /** The longest life that the store may have given the lock, in milliseconds. */
-  longestTtl: number;
+  #longestTtl: number;
   /** Set once granted, if the store has fences. */
   fence: number | undefined = undefined;
   /** When the first acquire was sent; NaN before. */
@@ -89,7 +90,7 @@ export class LockRequest implements Lock {
     this.token = token;
     this.ttl = terms.ttl;
     this.life = terms.ttl;
-    this.longestTtl = terms.ttl;
+    this.#longestTtl = terms.ttl;
     this.timeout = terms.timeout;
     this.limit = terms.limit ?? 1;
     this.patience = patience;
@@ -98,7 +99,7 @@ export class LockRequest implements Lock {
 
   /** For how long the lock may stay taken, in milliseconds, if a request that has failed is still carried out. */
   get longestLife(): number {
-    return this.longestTtl + this.timeout;
+    return this.#longestTtl + this.timeout;
   }
 
   /**
@@ -187,8 +188,9 @@ export class LockRequest implements Lock {
     { timeout, signal, owner, keep }: ExtendOptions = {},
   ): Promise<boolean> {
     let hasFailed = false;
-    const isOutdated = () => hasFailed || this.#isHandedOver;
-    const answer = this.#extend(ttl, owner, keep && { ...keep, isOutdated });
+    // After a failure or a hand-over, a later extension may have reached the store.
+    const mayWrite = () => !hasFailed && !this.#isHandedOver;
+    const answer = this.#extend(ttl, owner, keep && { mayWrite, ...keep });
     try {
       return await this.#ask('extend', () => answer, { timeout, signal });
     } catch (error) {
@@ -228,7 +230,7 @@ export class LockRequest implements Lock {
     const late = this.wasGranted ? timeout : 0;
     // The token may also have a place in the store's queue. If that place stays, the store later reserves the lock for
     // it, and other processes lose a second.
-    const ttl = Math.max(this.longestTtl + late, patience);
+    const ttl = Math.max(this.#longestTtl + late, patience);
     this.#isAbandoned = true;
     if (this.hasFailed || !acquires.isAnswered) addUnreleased(this);
     // A release in flight keeps the process alive, so that a short script frees its lock. That ends once the releases
@@ -307,7 +309,7 @@ export class LockRequest implements Lock {
   }
 
   async #extend(ttl: number, owner?: LeaseOwner, keep?: Keep): Promise<boolean> {
-    this.longestTtl = Math.max(this.longestTtl, ttl);
+    this.#longestTtl = Math.max(this.#longestTtl, ttl);
     const { store, name, token, limit } = this;
     const request = owner ? [name, token, ttl, limit, owner] : [name, token, ttl, limit];
     const answer = await extendKeeping(store, request, keep);

@@ -2,9 +2,9 @@
 import { extendKeeping, type Keep, markFollowsKeep } from '../../src/base/keep.js';
 import type { LockStore } from '../../src/store.js';
 import { altered } from '../../src/testing/fixture.js';
-import { cut, never } from './scripted-store.js';
+import { cut, deferred } from './scripted-store.js';
 
-/** What the caller gets for an extension that arrives late: no answer, an error, or the answer to another copy. */
+/** What the caller gets for an extension that arrives late: no answer until then, an error, or the answer to another copy. */
 export type Lateness = 'hangs' | 'fails' | 'is sent twice';
 
 export interface LateLink {
@@ -27,9 +27,13 @@ export function lateLink(target: LockStore): LateLink {
   const holdNext: LateLink['holdNext'] = (lateness) =>
     new Promise((resolve) => {
       trap = (send) => {
-        resolve(send);
+        const { promise: answer, resolve: answerWith } = deferred<boolean>();
+        resolve(async () => {
+          answerWith(await send());
+          return answer;
+        });
         if (lateness === 'is sent twice') return send();
-        return lateness === 'hangs' ? never : Promise.reject(cut);
+        return lateness === 'hangs' ? answer : Promise.reject(cut);
       };
     });
   return { store, holdNext };

@@ -109,7 +109,7 @@ export class Locks {
       const held = await this.#readHeld(claim, owner, keep);
       if (!held) return false;
       // The read may show a later extension, which a move would undo.
-      if (keep?.isOutdated?.()) return true;
+      if (keep?.mayWrite?.() === false) return true;
       const granted = await leases.keepAlive(held.lease);
       // Either the lock has expired with its lease, or an earlier extension has just replaced the lease.
       if (granted === 0) continue;
@@ -149,7 +149,7 @@ export class Locks {
    * An adoption writes the lock as it reads it, so that a late move by the last holder fails.
    */
   async #readHeld({ keys, token }: Claim, owner?: string, keep?: Keep): Promise<Held | undefined> {
-    const isAdoption = keep !== undefined && !keep.atLeast;
+    const isAdoption = keep?.purpose === 'adopt';
     const when = isAdoption ? [compare.value(keys.lock, token)] : [];
     const read = isAdoption ? operation.replace(keys.lock, token) : operation.read(keys.lock);
     const does = [read, ...(owner ? [operation.read(keys.owner)] : [])];

@@ -1,7 +1,7 @@
 /** Renewals never shorten a lease by accident. A lease that was shortened on purpose must not stay long because of that. */
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { acquire, adopt, type Lease } from '../../../src/index.js';
+import { acquire, adopt, type Lease, settled } from '../../../src/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { thief } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';
@@ -62,4 +62,11 @@ test('once a shortening is confirmed, a late renewal is harmless again', async (
   await lease.extend(hour);
   await (await held)();
   assert.equal(await life(), hour);
+});
+
+test('a lease that was adopted with a shorter ttl leaves no background work for its minHold', async () => {
+  const ticket = (await acquire(memory, 'import', { ttl: hour })).handOver();
+  const adopted = await adopt(memory, ticket, { ttl: short, minHold: 60_000 });
+  await adopted?.release();
+  assert.equal(await clock.passing(settled(memory, { wait: 1_000 })), true);
 });

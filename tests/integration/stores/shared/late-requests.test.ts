@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { describe, test } from 'node:test';
-import { adopt, type Lease, type LockStore, tryAcquire } from 'dlock-js';
+import { adopt, type Lease, type LockStore, once, tryAcquire } from 'dlock-js';
 import { MemoryStore } from 'dlock-js/memory';
+import { doneToken, periodLock } from '../../../../src/base/arguments/names.js';
 import { eventually, thief } from '../../../../src/testing/fixture.js';
 import { everyStore, open, type StoreKind, stores } from '../../../support/every-store.js';
 import { lateLink } from '../../../support/late-link.js';
@@ -118,6 +119,27 @@ const cases: Case[] = [
     ),
   ),
   ...repeatedAttempts,
+  {
+    title: 'a late look of `once` does not shorten a mark that was written meanwhile',
+    appliesTo: (_, limit) => limit === 1,
+    async run(scene) {
+      const { store, other, name } = scene;
+      const [mark, runner] = [periodLock(name, 'today'), newToken()];
+      await other.acquire(mark, runner, short);
+      const link = lateLink(store);
+      const held = link.holdNext('hangs');
+      const looking = once(link.store, name, 'today', () => assert.fail('the period ran again'));
+      const arrive = await held;
+      await other.release(mark, runner);
+      await eventually(
+        'the period is marked',
+        async () => (await other.acquire(mark, doneToken, hour)).granted,
+      );
+      await arrive();
+      assert.deepEqual(await looking, { ran: false, reason: 'done' });
+      await assertOutlastsShort({ ...scene, name: mark });
+    },
+  },
   {
     title:
       'a token that has a place in the queue gets its whole ttl, although a copy of its attempt has taken the lock',

@@ -25,10 +25,12 @@ test('a value that merely converts to 1 does not confirm a request', async () =>
   }
 });
 
-/** What two requests get, whose batch fails with this error reply, and which get a no and a yes when sent alone. */
-async function outcomesAfter(message: string): Promise<unknown[]> {
+/** What two releases get, whose batch fails with this error reply, and which get a no and a yes when sent alone. */
+async function outcomesAfter(message: string, isRelease = true): Promise<unknown[]> {
   const batcher = new Batcher(() => Promise.reject(new Error(message)), 2);
-  const sent = [0, 1].map((answer) => batcher.send([`${answer}`], [], async () => answer));
+  const sent = [0, 1].map((answer) =>
+    batcher.send([`${answer}`], [], async () => answer, isRelease),
+  );
   return Promise.all(sent.map((answer) => answer.catch((error) => error.message)));
 }
 
@@ -36,6 +38,10 @@ test('a no does not count if a proxy may have passed the batch on before its err
   for (const message of ['ERR Connection reset by peer', 'ERR Broken pipe', 'ERR unknown']) {
     assert.deepEqual(await outcomesAfter(message), [message, 1]);
   }
+});
+
+test('a no to a renewal counts after any error, since a renewal may run twice', async () => {
+  assert.deepEqual(await outcomesAfter('ERR Connection timed out', false), [0, 1]);
 });
 
 test('a no counts if the batch was certainly refused', async () => {
