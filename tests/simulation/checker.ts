@@ -103,7 +103,7 @@ export class Checker {
     const knowledge = { isServed: false, isToldDone: false };
     const call = { number, process, what, ...times, limit, queue, waitForStore, ...knowledge };
     this.calls.add(call);
-    this.failedReleases.began(call);
+    this.failedReleases.began(call, (token) => this.requests.isUnderWay(token));
     return call;
   }
 
@@ -228,11 +228,15 @@ export class Checker {
 
   /** The store has confirmed the release of a lease whose lock is to stay taken for `minHold` after its grant. */
   staysTaken({ lease: { name, token }, limit, grantedAt }: TrackedLease, minHold: number): void {
-    // See "Late requests" in docs/guarantees.md: a request that shortens the lease also shortens this time.
-    const mayBeCut = !this.#servers.at(0).traits.keeps || this.#tokens.isShortened(token);
-    if (mayBeCut || limit > 1) return;
     const until = grantedAt + grace * minHold - 1;
-    this.keptLocks.add('a released lock stays taken for its minHold', { name, token, until });
+    const isExcused = () => this.conditions.wasShortenedLate(token);
+    this.keptLocks.add('a released lock stays taken for its minHold', {
+      name,
+      token,
+      until,
+      limit,
+      isExcused,
+    });
   }
 
   /** A release has ended. Until then, this process held the lock. */

@@ -28,24 +28,30 @@ export class Conditions {
   /** Whether the request must not reach the server now. */
   forbid(request: Request, server: SimulatedServer): boolean {
     if (request.operation === 'acquire') return request.stray === 'copy' && !server.traits.keeps;
-    if (!this.#shortens(request, server) || !this.#isOutOfHand(request)) return false;
-    return server.log.some(
-      ({ name, token, operation, number = 0 }) =>
-        name === request.name &&
-        token === request.token &&
-        operation !== 'release' &&
-        number > (request.number ?? Infinity),
+    return (
+      this.#shortens(request, server) &&
+      this.#isOutOfHand(request) &&
+      isOvertaken(request, server.log)
     );
+  }
+
+  /** Whether a request that shortens the token's lease has arrived after a later one. That may cut `minHold` short. */
+  wasShortenedLate(token: string): boolean {
+    const isLate = (server: SimulatedServer) =>
+      server.log.some(
+        (entry, index) =>
+          entry.token === token &&
+          this.#shortens(entry, server) &&
+          isOvertaken(entry, server.log.slice(0, index)),
+      );
+    return this.#servers.all.some(isLate);
   }
 
   #shortens({ operation, token, keep }: Request, server: SimulatedServer): boolean {
     // A quorum releases the votes of a lost round, and asks again with the same token.
     if (operation === 'release') return this.#servers.isQuorum && token !== doneToken;
     if (operation !== 'extend' || keep?.atLeast) return false;
-    const isAdoption = keep !== undefined;
-    // `recordIn` writes a mark with a longer life, and then shortens it.
-    const isMeant = isAdoption || token === doneToken || this.#tokens.isShortened(token);
-    return isMeant || !server.traits.keeps;
+    return keep?.purpose === 'adopt' || this.#tokens.isShortened(token) || !server.traits.keeps;
   }
 
   /** Whether the process that sends the later request cannot know that this one may still arrive. */
@@ -57,4 +63,18 @@ export class Conditions {
     const allowed = this.#servers.isQuorum ? 0 : grace * this.#timeout;
     return this.#world.now >= handedOverAt + allowed;
   }
+}
+
+/** Whether a later extension or attempt of the same token is among the executed requests. */
+function isOvertaken(
+  { name, token, number = Infinity }: Request,
+  executed: readonly Request[],
+): boolean {
+  return executed.some(
+    (other) =>
+      other.name === name &&
+      other.token === token &&
+      other.operation !== 'release' &&
+      Number(other.number) > number,
+  );
 }

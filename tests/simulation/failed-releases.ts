@@ -32,8 +32,11 @@ export class FailedReleases {
     if (operation === 'release') this.#failed.set(token, process);
   }
 
-  began(call: Call): void {
-    const tokens = [...this.#failed].flatMap(([token, by]) => (by === call.process ? token : []));
+  /** @param isUnderWay whether an aborted attempt still awaits its answer, which docs/guarantees.md excepts. */
+  began(call: Call, isUnderWay: (token: string) => boolean): void {
+    const tokens = [...this.#failed].flatMap(([token, by]) =>
+      by === call.process && !isUnderWay(token) ? token : [],
+    );
     this.#starts.set(call, { tokens, position: this.#servers.at(0).log.length });
     if (tokens.length > 0) this.#world.log('call after a failed release', call.process.name);
   }

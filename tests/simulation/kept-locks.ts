@@ -8,6 +8,10 @@ interface KeptLock {
   readonly token: string;
   /** In true time. */
   readonly until: number;
+  /** Default: 1. */
+  readonly limit?: number;
+  /** Whether the condition of the promise is broken. */
+  readonly isExcused?: () => boolean;
 }
 
 export class KeptLocks {
@@ -31,9 +35,10 @@ export class KeptLocks {
 
   /** Called after each step. */
   check(): void {
-    for (const [{ name, token, until }, invariant] of this.#locks) {
+    for (const [{ name, token, until, limit, isExcused }, invariant] of this.#locks) {
       if (until <= this.#world.now || this.#servers.haveForgotten) continue;
-      const end = this.#servers.endOf(name, token);
+      const end = this.#servers.endOf(name, token, limit);
+      if (end < until && isExcused?.()) continue;
       must(end >= until, invariant, `${token.slice(0, 4)} has the lock until ${end}, not ${until}`);
     }
   }

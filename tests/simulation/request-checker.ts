@@ -1,4 +1,5 @@
 /** Checks each request that a process sends to its store, and each answer. */
+import { stallAfter } from '../../src/requests/shared-tries.js';
 import type { Attempt } from '../../src/store.js';
 import { excludes } from './exclusion.js';
 import { type Invariant, Violation } from './invariants.js';
@@ -91,6 +92,16 @@ export class RequestChecker {
     for (const tracked of this.#leases) {
       if (tracked.process === process && tracked.lease.token === token) tracked.isRefused = true;
     }
+  }
+
+  /** Whether an attempt with this token was sent a moment ago, and has no answer yet. */
+  isUnderWay(token: string): boolean {
+    return [...this.#inFlight].some(
+      ([request, { process, since }]) =>
+        request.token === token &&
+        request.operation === 'acquire' &&
+        process.monotonic() - since < stallAfter(this.#timeout),
+    );
   }
 
   /** A process has asked for a place in the queue without trying to open a watch. */

@@ -78,8 +78,8 @@ export const searchMutants: readonly SearchMutant[] = [
   {
     name: 'a look for the mark sets its expiry',
     file: 'api/once.ts',
-    text: '{ keep: { atLeast: Math.ceil(life) } }',
-    replacement: '{}',
+    text: 'done.extend(Math.ceil(ttl), { keep })',
+    replacement: 'done.extend(Math.ceil(ttl))',
     scenarios: ['once with recordIn, whose lock is not renewed'],
   },
   {

@@ -158,6 +158,7 @@ const ofOneServer: BoundedScenario[] = [
       [10, 1, take(5, { ttl: 600, wait: 60 })],
       [20, 1, take(50, { ...manual, ttl: 3_000, wait: Infinity })],
     ]),
+    { during: [0, 210] },
   ),
   scenario(
     'a place that passes from a reader to a writer',
@@ -167,6 +168,7 @@ const ofOneServer: BoundedScenario[] = [
       [10, 1, take(5, { limit: Infinity, wait: 60 })],
       [20, 1, take(50, { ...manual, wait: Infinity })],
     ]),
+    { during: [0, 210] },
   ),
   scenario(
     'a lock that passes to an heir, and then to the queue',
@@ -176,6 +178,7 @@ const ofOneServer: BoundedScenario[] = [
       [0, 0, take(10, { ...manual, ttl: 3_000, wait: Infinity })],
       [5, 1, take(5, { ...manual, wait: Infinity })],
     ]),
+    { during: [0, 40] },
   ),
   scenario(
     'tries after a failed request',
