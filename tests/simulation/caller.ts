@@ -170,6 +170,7 @@ export class Caller extends Program {
   async #runBody(action: RunBody): Promise<void> {
     const { wait, waitForStore = false, ttl, maxHold, body, do: what } = action;
     const { retain = defaults.retain, recordsIn = false } = action.do === 'once' ? action : {};
+    if (what === 'once') this.checker.conditions.retains.add(retain);
     const limit = what === 'locked' ? this.limitOf(action) : 1;
     const { core } = this.process;
     const queue = wait > 0 && what === 'locked' ? lock : undefined;

@@ -6,13 +6,15 @@
  * `keep` would be excused.
  */
 import { doneToken } from '../../src/base/arguments/names.js';
-import type { Request, SimulatedServer } from './server.js';
+import type { Entry, Request, SimulatedServer } from './server.js';
 import type { Servers } from './servers.js';
 import type { TokenHistory } from './token-history.js';
 import { grace } from './wire.js';
 import type { World } from './world.js';
 
 export class Conditions {
+  /** The values of `retain` that the program has passed to `once`. */
+  readonly retains = new Set<number>();
   readonly #world: World;
   readonly #servers: Servers;
   readonly #tokens: TokenHistory;
@@ -30,7 +32,7 @@ export class Conditions {
     if (request.operation === 'acquire') return request.stray === 'copy' && !server.traits.keeps;
     return (
       this.#shortens(request, server) &&
-      this.#isOutOfHand(request) &&
+      this.#isOutOfHand(request, server) &&
       isOvertaken(request, server.log)
     );
   }
@@ -55,9 +57,14 @@ export class Conditions {
   }
 
   /** Whether the process that sends the later request cannot know that this one may still arrive. */
-  #isOutOfHand({ stray, token, sentAt = 0 }: Request): boolean {
-    // All processes use the token of a mark.
-    if (stray || token === doneToken) return true;
+  #isOutOfHand({ stray, token, sentAt = 0 }: Request, server: SimulatedServer): boolean {
+    if (stray) return true;
+    // All processes use the token of a mark. `once` even allows for the first mark, if all callers agree on its life.
+    if (token === doneToken) {
+      const isEarlierMark = (entry: Entry) =>
+        entry.at < sentAt && entry.holders.some((each) => each.token === token);
+      return this.retains.size > 1 || server.log.some(isEarlierMark);
+    }
     const handedOverAt = this.#tokens.handOverSince(token, sentAt) ?? Infinity;
     // On a single server, `adopt` even allows for a request that arrives within `timeout`.
     const allowed = this.#servers.isQuorum ? 0 : grace * this.#timeout;

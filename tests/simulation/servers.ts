@@ -28,11 +28,13 @@ export class Servers {
     return this.all.map(timeOf).sort((a, b) => b - a)[this.#majority - 1] as number;
   }
 
-  /** Until when a majority of the servers has the token as a holder with at most this limit. 0 if no majority has. */
+  /** Until when a majority of the servers has the token as a holder with this limit. 0 if no majority has. */
   endOf(name: string, token: string, limit = 1): number {
     return this.majorityTime((server) => {
       const holder = server.holder(name, token);
-      return holder && holder.limit <= limit ? holder.end : 0;
+      // A stray attempt of an earlier caller may have taken the lock with a lower limit, which does no harm.
+      const isLower = holder && holder.limit < limit && server.hadStray(token);
+      return holder && (holder.limit === limit || isLower) ? holder.end : 0;
     });
   }
 
