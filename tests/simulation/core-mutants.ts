@@ -346,6 +346,12 @@ export const coreMutants: readonly Mutant[] = [
     replacement: 'this.deadline = deadlineOf(start, life);',
   },
   {
+    name: 'the release of a period after `recordIn` ignores an attempt that may still arrive',
+    file: 'lease/lease.ts',
+    text: '() => isAfterAcquires',
+    replacement: '() => true',
+  },
+  {
     name: '`once` does not record a finished period',
     file: 'api/once.ts',
     text: '  await record(lease, periodLease, done, signal).catch(fail);\n',

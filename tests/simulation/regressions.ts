@@ -68,6 +68,31 @@ const steady: Script['processes'][number] = {
 
 export const regressions: readonly { readonly title: string; readonly script: AnyScript }[] = [
   {
+    title: 'a late attempt for a period is released, although the body has called `recordIn`',
+    script: {
+      seed: 1,
+      server: { ...server, keeps: true, records: true },
+      processes: [steady],
+      steps: [
+        {
+          after: 0,
+          process: 0,
+          action: {
+            do: 'once',
+            body: { ms: 20, fails: false },
+            wait: 0,
+            ttl: 900,
+            recordsIn: true,
+          },
+        },
+      ],
+      // The first attempt for the period, and the statement of `recordIn`.
+      plan: {
+        fates: { 1: { kind: 'late', fails: 2, share: 0.2 }, 3: { kind: 'request lost', fails: 2 } },
+      },
+    },
+  },
+  {
     title: 'an heir that gives up during the release leaves no reservation in Memcached',
     script: {
       seed: 1,
