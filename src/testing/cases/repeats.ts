@@ -1,8 +1,8 @@
 /** Cases about repeated requests: they must succeed again, and a repeated acquire must not shorten the lease. */
 import assert from 'node:assert/strict';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { LockStore } from 'dlock-js';
-import { type Case, short } from '../fixture.js';
-import { assertExpires } from '../timing.js';
+import { assertTaken, type Case, short } from '../fixture.js';
 
 const [holder, reader] = ['a'.repeat(32), 'b'.repeat(32)];
 const long = 60_000;
@@ -22,13 +22,16 @@ export const repeats: Case[] = [
     title: 'a repeated acquire by the holder does not shorten the lease',
     essential: true,
     async run({ store, other, lock, step }) {
-      for (const acquire of store.acquireShared ? [exclusive, shared] : [exclusive]) {
-        await assertExpires({ other, lock, step }, async () => {
-          assert.equal((await acquire(store, lock, short)).granted, true);
-          assert.equal((await acquire(store, lock, short)).granted, true);
-          assert.equal((await acquire(other, lock, 1)).granted, true);
-        });
-      }
+      const ways = store.acquireShared ? [exclusive, shared] : [exclusive];
+      const repeat = async (acquire: Acquire, index: number) => {
+        const name = `${lock} ${index}`;
+        assert.equal((await acquire(store, name, long)).granted, true);
+        assert.equal((await acquire(store, name, short)).granted, true);
+        assert.equal((await acquire(other, name, short)).granted, true);
+        await delay(short + 3 * step + 100);
+        await assertTaken(other, name);
+      };
+      await Promise.all(ways.map(repeat));
     },
   },
   {
