@@ -41,8 +41,10 @@ jobs:
             run: npm run stress -- weather --seed ${{ github.run_number }}
           - what: simulation
             run: npm run stress -- simulation ${{ github.run_number }}
-          - what: search
-            run: npm run stress -- search --deep
+          - what: search on one server
+            run: npm run stress -- search --deep --except quorum
+          - what: search on a quorum
+            run: npm run stress -- search --deep quorum
           - what: mutants
             run: npm run stress -- mutants
           - what: latest clients

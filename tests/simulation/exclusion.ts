@@ -11,7 +11,11 @@ export function checkExclusion(held: readonly TrackedLease[], servers: Servers):
     const details = leases.map(describe).join(' beside ');
     const isAlone = leases.length === 1 || !limits.includes(1);
     must(isAlone, 'an exclusive lock has one holder', details);
-    const isWithinLimit = leases.length <= Math.max(...limits);
+    // A stray attempt of an earlier caller may have got the lock with a higher limit: see "Limits" in docs/sharing.md.
+    const server = servers.at(0);
+    const strays = leases.map(({ lease }) => lease.token).filter((token) => server.hadStray(token));
+    const earlier = strays.map((token) => server.holder(name, token)?.limit ?? 1);
+    const isWithinLimit = leases.length <= Math.max(...limits, ...earlier);
     must(isWithinLimit, 'a shared lock has at most as many holders as its limit', details);
   }
   for (const tracked of held) {

@@ -28,9 +28,6 @@ interface Hunt {
   find(makeCore: MakeCore): Promise<{ runs: number | 'replay'; error: unknown }>;
 }
 
-const regrant = scenarioCalled('a place that passes to a caller with a longer ttl');
-const { server } = regrant.script as Script;
-
 const all: Hunt[] = [
   {
     group: 'server',
@@ -42,14 +39,17 @@ const all: Hunt[] = [
   ...mutantGroups.flatMap(({ group, mutants, scripts }) =>
     mutants.map((mutant) => ({ group, name: mutant.name, mutant, find: atRandom(scripts) })),
   ),
-  {
-    group: 'search',
-    name: 'a server leaves the expiry unchanged if an attempt is repeated',
-    find: bySearch({
-      ...regrant,
-      script: { ...(regrant.script as Script), server: { ...server, ignoresRepeats: true } },
-    }),
-  },
+  ...['to a caller with a longer ttl', 'from a reader to a writer'].map((how) => {
+    const scenario = scenarioCalled(`a place that passes ${how}`);
+    const script = scenario.script as Script;
+    const server = { ...script.server, ignoresRepeats: true };
+    const name = `a server grants a repeated attempt without any check (${scenario.title})`;
+    return {
+      group: 'search',
+      name,
+      find: bySearch({ ...scenario, script: { ...script, server } }),
+    };
+  }),
   ...searchMutants.flatMap((mutant) =>
     mutant.scenarios.map((title) => {
       const name = `${mutant.name} (${title})`;

@@ -47,11 +47,11 @@ export interface ServerTraits {
   /** Times to live are rounded up to a multiple of this, in milliseconds. */
   readonly step: number;
   /**
-   * Whether it behaves like Dlock's own stores: it follows `keep`, and gives a repeated attempt at least its ttl.
+   * Whether it behaves like Dlock's own stores: it follows `keep`, and checks the ttl and the limit of a repeated attempt.
    * Otherwise it stands for a custom store or a wrapper.
    */
   readonly keeps?: boolean;
-  /** Whether a repeated attempt leaves the expiry unchanged although the server `keeps`. The search must notice that. */
+  /** Whether it grants a repeated attempt without those checks, although it `keeps`. The search must notice that. */
   readonly ignoresRepeats?: boolean;
   /** Whether it has `record`. The caller's transaction commits as soon as that request arrives. */
   readonly records?: boolean;
@@ -294,7 +294,7 @@ export class SimulatedServer {
     const holders = this.holdersOf(name);
     const queue = this.queueOf(name);
     const own = holders.find(token, now);
-    if (own && !own.isReservation) return this.#grantAgain(own, now + life);
+    if (own && !own.isReservation) return this.#grantAgain(request, own, now + life);
     const { token: first = token } = queue.first(now) ?? {};
     const isFree = holders.living(now).length === 0;
     const isNext = isFree || own !== undefined || limit === 1 || first === token;
@@ -311,9 +311,11 @@ export class SimulatedServer {
     return this.#granted(holder);
   }
 
-  #grantAgain(own: Holder, end: number): Attempt {
+  #grantAgain({ limit = 1 }: Request, own: Holder, end: number): Attempt {
     const { keeps, ignoresRepeats } = this.traits;
-    if (keeps && !ignoresRepeats && own.end < end) {
+    if (!keeps || ignoresRepeats) return this.#granted(own);
+    if (own.limit > 1 && limit === 1) return { granted: false };
+    if (own.end < end) {
       this.#write(() => {
         own.end = end;
       });

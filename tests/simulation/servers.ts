@@ -32,9 +32,9 @@ export class Servers {
   endOf(name: string, token: string, limit = 1): number {
     return this.majorityTime((server) => {
       const holder = server.holder(name, token);
-      // A stray attempt of an earlier caller may have taken the lock with a lower limit, which does no harm.
-      const isLower = holder && holder.limit < limit && server.hadStray(token);
-      return holder && (holder.limit === limit || isLower) ? holder.end : 0;
+      // A stray attempt of an earlier caller may have taken the lock with another limit. That can serve a shared lease.
+      const isOfStray = limit > 1 && server.hadStray(token);
+      return holder && (holder.limit === limit || isOfStray) ? holder.end : 0;
     });
   }
 

@@ -1,6 +1,6 @@
 /**
  * `npm run stress search`: tries all schedules with a few faulty requests (`search.ts`), in about a minute. With `--deep`,
- * it allows more faults. Other arguments select scenarios by a part of their title. Exits with 1 if an invariant was
+ * it allows more faults. Other arguments select scenarios by a part of their title, and `--except PART` leaves some out. Exits with 1 if an invariant was
  * broken, and prints that run step by step. Its last line is a script for `../regressions.ts`.
  */
 import { parseArgs } from 'node:util';
@@ -10,12 +10,12 @@ import { scenarios } from './scenarios.js';
 import { search } from './search.js';
 
 const { values, positionals: parts } = parseArgs({
-  options: { deep: { type: 'boolean' } },
+  options: { deep: { type: 'boolean' }, except: { type: 'string' } },
   allowPositionals: true,
 });
-const chosen = scenarios.filter(
-  ({ title }) => parts.length === 0 || parts.some((part) => title.includes(part)),
-);
+const chosen = scenarios
+  .filter(({ title }) => parts.length === 0 || parts.some((part) => title.includes(part)))
+  .filter(({ title }) => values.except === undefined || !title.includes(values.except));
 if (chosen.length === 0) throw new RangeError(`No scenario has ${parts.join(' or ')} in its title`);
 
 // The errors of the library capture stacks, which would take much of the time.

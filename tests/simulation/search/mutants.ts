@@ -41,13 +41,6 @@ export const searchMutants: readonly SearchMutant[] = [
     scenarios: ['a shorter ttl, and a longer one again', 'custom store: a longer ttl'],
   },
   {
-    name: 'a writer asks with the token of a reader',
-    file: 'waiting/local-queue.ts',
-    text: 'this.#place.limit > first.options.limit',
-    replacement: 'false',
-    scenarios: ['a place that passes from a reader to a writer'],
-  },
-  {
     name: 'an adoption ignores the fence of its ticket',
     file: 'api/adopt.ts',
     text: 'fence !== undefined && fence > 0 ? fence : undefined',

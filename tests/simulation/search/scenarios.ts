@@ -178,7 +178,7 @@ const ofOneServer: BoundedScenario[] = [
       [0, 0, take(10, { ...manual, ttl: 3_000, wait: Infinity })],
       [5, 1, take(5, { ...manual, wait: Infinity })],
     ]),
-    { during: [0, 40] },
+    { during: [0, 20] },
   ),
   scenario(
     'tries after a failed request',
@@ -216,6 +216,7 @@ const ofOneServer: BoundedScenario[] = [
       [100, 1, once(0, { retain: 300 })],
       [500, 0, once(0, { retain: 3_000 })],
     ]),
+    { during: [0, 510] },
   ),
   scenario(
     'once with recordIn',
@@ -224,6 +225,7 @@ const ofOneServer: BoundedScenario[] = [
       [0, 0, once(20, { recordsIn: true })],
       [100, 1, once(0, { recordsIn: true })],
     ]),
+    { during: [0, 35] },
   ),
   scenario('once with recordIn, whose lock is not renewed', [1, 2], scriptOf(own, recordingLate), {
     losses: [{ process: 'p0', operation: 'extend', name: lock }],

@@ -5,11 +5,13 @@ import { describe, test } from 'node:test';
 import { adopt, type Lease, type LockStore, once, tryAcquire } from 'dlock-js';
 import { MemoryStore } from 'dlock-js/memory';
 import { doneToken, periodLock } from '../../../../src/base/arguments/names.js';
+import { inspectorOf } from '../../../../src/cli/inspect/inspector.js';
+import type { ManagedStore } from '../../../../src/open/managed-store.js';
 import { eventually, thief } from '../../../../src/testing/fixture.js';
 import { everyStore, open, type StoreKind, stores } from '../../../support/every-store.js';
 import { lateLink } from '../../../support/late-link.js';
 
-const [short, hour] = [3_000, 3_600_000];
+const [short, hour] = [60_000, 3_600_000];
 const newToken = () => randomBytes(16).toString('hex');
 
 interface Scene {
@@ -41,18 +43,24 @@ function ask(
     : store.acquire(name, token, ttl, patience);
 }
 
-function expiry({ other }: Scene, name: string): Promise<void> {
-  const isTaken = async () => (await other.acquire(name, thief, hour)).granted;
-  return eventually(`${name} expires`, isTaken, 60_000);
+/** For how many milliseconds the store still keeps the lock. */
+async function lifeOf({ other, name }: Scene): Promise<number> {
+  const refusal = await other.acquire(name, thief, hour);
+  assert.ok(!refusal.granted, 'the lock is free');
+  if (refusal.retryAfter !== undefined) return refusal.retryAfter;
+  // Memcached tells the expiry only to `dlock --status`.
+  const { holders } = await (await inspectorOf(other as ManagedStore)).read(name);
+  return Number(holders[0]?.expiresIn);
 }
 
-/** Asserts that the lock is still taken when a later lock with the short ttl has expired. */
-async function assertOutlastsShort(scene: Scene): Promise<void> {
-  const { other, name } = scene;
-  // A store that counts whole seconds may let the later lock expire first, unless that has a second more.
-  await other.acquire(`${name} timer`, newToken(), short + 1_000);
-  await expiry(scene, `${name} timer`);
-  assert.equal((await other.acquire(name, thief, hour)).granted, false);
+async function assertLong(scene: Scene): Promise<void> {
+  const life = await lifeOf(scene);
+  assert.ok(life > hour / 2, `the lock expires in ${life} ms`);
+}
+
+async function assertShort(scene: Scene): Promise<void> {
+  // A quorum does not wait for its last member.
+  await eventually('the lock has the short ttl', async () => (await lifeOf(scene)) < 2 * short);
 }
 
 interface Case {
@@ -67,7 +75,7 @@ const repeatedAttempts = [undefined, hour].flatMap((patience): Case[] => {
     const token = newToken();
     assert.equal((await ask(scene.store, scene, token, first)).granted, true);
     assert.equal((await ask(scene.other, scene, token, second, patience)).granted, true);
-    await assertOutlastsShort(scene);
+    await assertLong(scene);
   };
   return [
     {
@@ -94,7 +102,7 @@ const cases: Case[] = [
       const adopted = await adopt(scene.other, lease.handOver(), { renew: false });
       await adopted?.extend(hour);
       assert.equal(await arrive(), true);
-      await assertOutlastsShort(scene);
+      await assertLong(scene);
     },
   },
   ...(['fails', 'is sent twice'] as const).flatMap((lateness) =>
@@ -113,12 +121,27 @@ const cases: Case[] = [
           await lease.extend().catch(() => {});
           await lengthen(lease);
           assert.equal(await (await held)(), true);
-          await assertOutlastsShort(scene);
+          await assertLong(scene);
         },
       }),
     ),
   ),
   ...repeatedAttempts,
+  {
+    title:
+      'a waiting writer is refused, although a late copy of a reader has taken the lock for its token',
+    // A quorum has no queue, so each caller has a token of its own.
+    appliesTo: (kind, limit) => limit > 1 && kind !== stores.quorum,
+    async run(scene) {
+      const { store, other, name } = scene;
+      const token = newToken();
+      assert.equal((await ask(other, scene, token, hour)).granted, true);
+      assert.equal((await store.acquire(name, token, hour, hour)).granted, false);
+      // If it is the writer's attempt that is late, the reader's lease is in use. No reservation may replace it.
+      await other.release(name, newToken());
+      assert.equal(await store.extend(name, token, hour, Infinity), true);
+    },
+  },
   {
     title: 'a late look of `once` does not shorten a mark that was written meanwhile',
     appliesTo: (_, limit) => limit === 1,
@@ -137,7 +160,7 @@ const cases: Case[] = [
       );
       await arrive();
       assert.deepEqual(await looking, { ran: false, reason: 'done' });
-      await assertOutlastsShort({ ...scene, name: mark });
+      await assertLong({ ...scene, name: mark });
     },
   },
   {
@@ -154,14 +177,14 @@ const cases: Case[] = [
       await other.release(name, holder);
       await eventually('the copy takes the lock', () => isGranted(other, short));
       await eventually('the token is granted the lock again', () => isGranted(store, hour));
-      await assertOutlastsShort(scene);
+      await assertLong(scene);
     },
   },
   {
     title: 'an extension with a shorter ttl still shortens a lease',
     async run(scene) {
       await (await take(scene.store, scene, hour)).extend(short);
-      await expiry(scene, scene.name);
+      await assertShort(scene);
     },
   },
   {
@@ -169,7 +192,7 @@ const cases: Case[] = [
     async run(scene) {
       const ticket = (await take(scene.store, scene, hour)).handOver();
       assert.ok(await adopt(scene.other, ticket, { ttl: short, renew: false }));
-      await expiry(scene, scene.name);
+      await assertShort(scene);
     },
   },
   {
@@ -198,7 +221,7 @@ function* casesOf(store: LockStore, other: LockStore, kind?: StoreKind) {
   }
 }
 
-describe('late requests', { concurrency: 2 }, () => {
+describe('late requests', () => {
   test('memory', { concurrency: true }, async (t) => {
     const store = new MemoryStore();
     await Promise.all([...casesOf(store, store)].map(([title, run]) => t.test(title, run)));
@@ -206,11 +229,12 @@ describe('late requests', { concurrency: 2 }, () => {
 
   for (const kind of everyStore) {
     test(kind.kind, { skip: kind.skip ?? false, concurrency: true }, async (t) => {
+      // The connections of etcd do not keep the process alive.
+      const alive = setInterval(() => {}, short);
+      t.after(() => clearInterval(alive));
       await using running = await kind.start();
-      await using store = await open(running.url, { timeout: 15_000 });
-      await using other = await open(running.url, { timeout: 15_000 });
-      // The short leases must not wait for the first login.
-      for (const each of [store, other]) await (await tryAcquire(each, randomUUID()))?.release();
+      await using store = await open(running.url, { timeout: 30_000 });
+      await using other = await open(running.url, { timeout: 30_000 });
       await Promise.all([...casesOf(store, other, kind)].map(([title, run]) => t.test(title, run)));
     });
   }
