@@ -1,7 +1,7 @@
 /**
  * `npm run stress search`: tries all schedules with a few faulty requests (`search.ts`), in about a minute. With `--deep`,
- * it allows more faults. Other arguments select scenarios by a part of their title, and `--except PART` leaves some out. Exits with 1 if an invariant was
- * broken, and prints that run step by step. Its last line is a script for `../regressions.ts`.
+ * it allows more faults. Other arguments select scenarios by a part of their title, and `--except PART` leaves some out.
+ * Exits with 1 if an invariant was broken, and prints that run step by step. Its last line is a script for `../regressions.ts`.
  */
 import { parseArgs } from 'node:util';
 import { compileCore } from '../core.js';
