@@ -143,6 +143,19 @@ const cases: Case[] = [
     },
   },
   {
+    title: "a late copy of a release does not replace its heir's shared lease with a reservation",
+    appliesTo: (_, limit) => limit > 1,
+    async run(scene) {
+      const { store, name } = scene;
+      const [token, heir] = [newToken(), newToken()];
+      // The heir is a reader, and a late copy of an attempt has made the earlier token a holder again.
+      for (const each of [heir, token])
+        assert.equal((await ask(store, scene, each, hour)).granted, true);
+      await store.release(name, token, heir);
+      assert.equal(await store.extend(name, heir, hour, Infinity), true);
+    },
+  },
+  {
     title: 'a late look of `once` does not shorten a mark that was written meanwhile',
     appliesTo: (_, limit) => limit === 1,
     async run(scene) {
