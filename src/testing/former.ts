@@ -43,9 +43,9 @@ export const formerTitles: Readonly<Record<string, string | null>> = {
   'an extension after a theft fails, and the thief notices nothing':
     'extend fails if another token has taken the lock, and leaves the expiry unchanged',
   'asked for again by its holder, with a longer ttl, a lock lapses when it would have':
-    'a repeated acquire by the holder does not shorten the lease',
+    'a repeated acquire by the holder does not shorten the lease, which still expires',
   'a repeated acquire by the holder keeps the expiry, even with a longer ttl':
-    'a repeated acquire by the holder does not shorten the lease',
+    'a repeated acquire by the holder does not shorten the lease, which still expires',
   'an extension that is repeated in the same moment finds the lock ours':
     'extend returns true for the holder, even if the expiry stays the same',
   'many ask at once for a lock that nobody has ever held: one is granted':

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LockStore } from 'dlock-js';
 import { assertTaken, type Case, short } from '../fixture.js';
+import { assertExpires } from '../timing.js';
 
 const [holder, reader] = ['a'.repeat(32), 'b'.repeat(32)];
 const long = 60_000;
@@ -19,7 +20,7 @@ const shared: Acquire = async (store, lock, ttl) => {
 
 export const repeats: Case[] = [
   {
-    title: 'a repeated acquire by the holder does not shorten the lease',
+    title: 'a repeated acquire by the holder does not shorten the lease, which still expires',
     essential: true,
     async run({ store, other, lock, step }) {
       const ways = store.acquireShared ? [exclusive, shared] : [exclusive];
@@ -32,6 +33,12 @@ export const repeats: Case[] = [
         await assertTaken(other, name);
       };
       await Promise.all(ways.map(repeat));
+      for (const acquire of ways) {
+        await assertExpires({ other, lock, step }, async () => {
+          assert.equal((await acquire(store, lock, short)).granted, true);
+          assert.equal((await acquire(other, lock, short)).granted, true);
+        });
+      }
     },
   },
   {
