@@ -110,7 +110,8 @@ const cases = [
 /** Runs one case on a store. `restart` returns the store after a restart. */
 async function run(title: string, store: LockStore, restart = (): LockStore => store) {
   const found = cases.find((each) => each.title === title);
-  assert.ok(found, title);
+  // An AssertionError would count as a case that has noticed a broken store.
+  if (!found) throw new RangeError(`There is no case "${title}"`);
   await runCase(found.run, contextOf(store, title, restart));
 }
 
@@ -240,18 +241,18 @@ describe('a store whose acquire is not atomic', { concurrency: true }, () => {
 
 type Broken = [what: string, title: string, store: LockStore, restart?: () => LockStore];
 
+const repeated = 'a repeated acquire by the holder does not shorten the lease, which still expires';
+
 /** Broken stores, each with the case that must notice it. */
 const broken: readonly Broken[] = [
-  [
-    'a repeated acquire prolongs the lease',
-    'a repeated acquire by the holder keeps the expiry, even with a longer ttl',
-    lengthening('acquire'),
-  ],
-  [
-    'a repeated acquireShared prolongs the lease',
-    'a repeated acquire by the holder keeps the expiry, even with a longer ttl',
-    lengthening('acquireShared'),
-  ],
+  ...(['acquire', 'acquireShared'] as const).flatMap((method): Broken[] => [
+    [`a repeated ${method} shortens the lease`, repeated, repeating(method, (ttl) => ttl)],
+    [
+      `a lease that a repeated ${method} has lengthened does not expire`,
+      repeated,
+      repeating(method, (ttl, firstTtl) => (ttl > firstTtl ? 3_600_000 : firstTtl)),
+    ],
+  ]),
   [
     'an extension returns whether it has changed anything',
     'extend returns true for the holder, even if the expiry stays the same',
@@ -328,12 +329,19 @@ describe('the conformance suite notices a broken store', { concurrency: true }, 
   }
 });
 
-function lengthening(method: 'acquire' | 'acquireShared'): LockStore {
+/** If a holder repeats its request, the lease gets the ttl that `newTtl` returns. */
+function repeating(
+  method: 'acquire' | 'acquireShared',
+  newTtl: (ttl: number, firstTtl: number) => number,
+): LockStore {
   const store = new MemoryStore();
+  const firstTtls = new Map<string, number>();
   return altered(store, {
     async [method](name: string, token: string, ttl: number, ...rest: [number]) {
       const attempt = await store[method](name, token, ttl, ...rest);
-      if (attempt.granted) await store.extend(name, token, ttl);
+      const firstTtl = firstTtls.get(name + token);
+      if (firstTtl === undefined) firstTtls.set(name + token, ttl);
+      else if (attempt.granted) await store.extend(name, token, newTtl(ttl, firstTtl));
       return attempt;
     },
   });

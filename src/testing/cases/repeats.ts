@@ -36,7 +36,9 @@ export const repeats: Case[] = [
       for (const acquire of ways) {
         await assertExpires({ other, lock, step }, async () => {
           assert.equal((await acquire(store, lock, short)).granted, true);
-          assert.equal((await acquire(other, lock, short)).granted, true);
+          // One step more, so that a store which lengthens the lease has to write a new expiry.
+          assert.equal((await acquire(other, lock, Math.ceil(short + step))).granted, true);
+          await delay(step);
         });
       }
     },

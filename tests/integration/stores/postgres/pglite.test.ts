@@ -22,7 +22,7 @@ testStore({
   skip: {
     'a lock that is not renewed expires after its ttl, and no earlier': slow,
     'a waiter gets the lock soon after it expires': slow,
-    'a repeated acquire by the holder keeps the expiry, even with a longer ttl': slow,
+    'a repeated acquire by the holder does not shorten the lease, which still expires': slow,
   },
   cases: 'essential',
   queue: true,
