@@ -6,8 +6,11 @@ import { grace } from './wire.js';
 
 const token = 'a'.repeat(32);
 
-/** The script must leave each call the time to end. */
-export async function callStore(program: Program, { operation, ttl }: CallStore): Promise<void> {
+const lastCalls = new WeakMap<Program, CallStore>();
+
+export async function callStore(program: Program, call: CallStore): Promise<void> {
+  const { operation, ttl } = call;
+  lastCalls.set(program, call);
   const { checker, connection, world } = program;
   const { unobserved: store } = connection;
   const until = world.now + grace * ttl;
@@ -17,6 +20,8 @@ export async function callStore(program: Program, { operation, ttl }: CallStore)
   const asked =
     operation === 'release' ? store.release(lock, token) : store[operation](lock, token, ttl);
   const answer = await asked.catch(() => false);
+  // The program may have released the lock itself while it waited for this answer.
+  if (lastCalls.get(program) !== call) return;
   const isHeld = typeof answer === 'object' ? answer.granted : answer && operation === 'extend';
   const invariant = 'the store keeps a lock that it has granted to a direct call';
   if (isHeld) checker.keptLocks.add(invariant, { name: lock, token, until });
