@@ -26,7 +26,7 @@ export const repeats: Case[] = [
       const ways = store.acquireShared ? [exclusive, shared] : [exclusive];
       const repeat = async (acquire: Acquire, index: number) => {
         const name = `${lock} ${index}`;
-        assert.equal((await acquire(store, name, long)).granted, true);
+        assert.equal((await acquire(store, name, Math.ceil(long + 3 * step))).granted, true);
         assert.equal((await acquire(store, name, short)).granted, true);
         assert.equal((await acquire(other, name, short)).granted, true);
         await delay(short + 3 * step + 100);
@@ -38,7 +38,6 @@ export const repeats: Case[] = [
           assert.equal((await acquire(store, lock, short)).granted, true);
           // One step more, so that a store which lengthens the lease has to write a new expiry.
           assert.equal((await acquire(other, lock, Math.ceil(short + step))).granted, true);
-          await delay(step);
         });
       }
     },
