@@ -517,6 +517,21 @@ describe('release', () => {
     assert.equal(await lease.release(), false);
     assert.equal(store.requests.length, before);
   });
+
+  test('of a lost lease is repeated if a failed attempt can have arrived after it', async () => {
+    store.answers.acquire = [cut, { granted: true }];
+    const lease = await take({ ttl: 2_000, renew: false });
+    await clock.advance(store.timeout - 1_000);
+    const answer = deferred<boolean>();
+    store.answers.release = [answer.promise, true];
+    const releasing = lease.release();
+    await clock.advance(2_000);
+    assert.equal(store.count('release'), 1);
+    answer.resolve(false);
+    assert.equal(await releasing, false);
+    await settled();
+    assert.equal(store.count('release'), 2);
+  });
 });
 
 describe('disposal', () => {
