@@ -327,6 +327,13 @@ describe('the conformance suite notices a broken store', { concurrency: true }, 
       await assert.rejects(run(title, store, restart), { name: /^(Assertion|Late)Error$/ });
     });
   }
+
+  test('a store that counts seconds ends a lease when a repeated acquire lengthens it', async () => {
+    const store = repeating('acquire', (ttl, firstTtl) => (ttl > firstTtl ? 1 : firstTtl));
+    const found = repeats.find(({ title }) => title === repeated) ?? assert.fail();
+    const context = { ...contextOf(store, 'seconds'), step: 1_000 };
+    await assert.rejects(runCase(found.run, context), /granted again before its ttl had ended/);
+  });
 });
 
 /** If a holder repeats its request, the lease gets the ttl that `newTtl` returns. */
