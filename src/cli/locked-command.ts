@@ -59,7 +59,7 @@ export class LockedCommand {
     // The import fails if a deployment has removed the files of dlock since it started.
     const inspection = await import('./inspect/inspector.js').catch(() => undefined);
     const { store } = this;
-    return store && inspection ? inspection.holdersOf(store, this.#named.prefix, name) : [];
+    return store && inspection ? inspection.holdersOf(store, name) : [];
   }
 
   #openAndRun(): Promise<Outcome> {

@@ -12,14 +12,9 @@ import {
 } from '../shared/inspect.js';
 import { runExclusive } from '../shared/keyed-mutex.js';
 import type { MemcacheClient } from './exchange.js';
-import { Items } from './items.js';
+import { addressOf, Items } from './items.js';
 import { lockKey, ownerKey, queueKey } from './keys.js';
 import { idOf, readSnapshot } from './snapshot.js';
-
-interface Address {
-  readonly host: string;
-  readonly port: number;
-}
 
 /** How long a list waits for the server's crawler, which does one task at a time, in milliseconds. */
 const crawlerWait = 60_000;
@@ -33,8 +28,12 @@ const noExpiry =
  * For the commands that the client does not know. Returns functions that send a line, and that read the next one.
  * They resolve to {@link closed} once the connection has ended: that is how twemproxy refuses such a command.
  */
-function openLines({ host, port }: Address) {
-  const socket = connect(port, host).on('error', () => {});
+function openLines(address: string) {
+  const colon = address.lastIndexOf(':');
+  const socket = connect(Number(address.slice(colon + 1)), address.slice(0, colon)).on(
+    'error',
+    () => {},
+  );
   const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
   const next = (): Promise<string> =>
     lines.next().then(
@@ -56,12 +55,9 @@ function keyIn(line: string): string {
   throw new Error(`Memcached does not list its keys: ${line}${advice}`);
 }
 
-export function inspectMemcached(
-  client: MemcacheClient,
-  address: Address,
-  prefix: string,
-): Inspector {
+export function inspectMemcached(client: MemcacheClient, prefix: string): Inspector {
   const items = new Items(client);
+  const address = addressOf(client);
   const notes = new Set<string>();
   const gaps = new Set<string>();
   let meta: ReturnType<typeof openLines> | undefined;

@@ -180,6 +180,11 @@ export function checkServers({ options }: MemcacheClient): boolean {
   return servers.length > 0;
 }
 
+/** The `host:port` of the client's only server. An IPv6 address has no brackets. */
+export function addressOf({ options }: MemcacheClient): string {
+  return `${serversOf(options?.server)[0]}`;
+}
+
 /** Returns the addresses in the `server` option of memcache-client, in any of its forms. */
 function serversOf(server: unknown): readonly unknown[] {
   if (typeof server === 'string') return [server];

@@ -1,7 +1,6 @@
 /** Reads and breaks locks in MySQL and MariaDB, for the command. `places.ts` explains the rows of waiting processes. */
 
 import type { Connection, QueryResult, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
-import { defaultTable } from '../../base/arguments/defaults.js';
 import { brokenToken, doneToken, periodLock, periodsOf } from '../../base/arguments/names.js';
 import {
   answerTime,
@@ -38,10 +37,7 @@ const markers = new Map([doneToken, brokenToken].map((token) => [sha256(token), 
 /** Gives a statement more time in MariaDB, where the session has the shorter time limit of a lock's statements. */
 const withTime = `/*M! SET STATEMENT max_statement_time=${answerTime / 1_000} FOR */ `;
 
-export function inspectMysql(
-  pool: OwnPool<Pick<Connection, 'query'>>,
-  name = defaultTable,
-): Inspector {
+export function inspectMysql(pool: OwnPool<Pick<Connection, 'query'>>, name: string): Inspector {
   const table = quoted(name);
   const notes = new Set<string>();
 

@@ -1,7 +1,6 @@
 /** Reads and breaks locks in PostgreSQL, for the command. `queue-statements.ts` explains the columns. */
 
 import type { Client, QueryResultRow } from 'pg';
-import { defaultTable } from '../../base/arguments/defaults.js';
 import { periodLock, periodsOf } from '../../base/arguments/names.js';
 import {
   answerTime,
@@ -33,7 +32,7 @@ interface Row {
 export function inspectPostgres(
   pool: OwnPool<Pick<Client, 'query'>>,
   prefix: string,
-  name = defaultTable,
+  name: string,
 ): Inspector {
   const table = quotedTable('dlock', name);
   const keys = new Keys(prefix);
