@@ -3,7 +3,7 @@
 import { checkOptions } from '../base/arguments/arguments.js';
 import type { WithDurations } from '../base/arguments/duration.js';
 import { Alarm } from '../base/time/alarm.js';
-import { checkStore, readWait } from '../lease/options.js';
+import { checkStoreArgument, readWait } from '../lease/options.js';
 import { backgroundEnded } from '../requests/background.js';
 import type { LockStore } from '../store.js';
 
@@ -35,7 +35,7 @@ export async function settled(
   store: LockStore,
   options: WithDurations<SettledOptions> = {},
 ): Promise<boolean> {
-  checkStore(store);
+  checkStoreArgument(store);
   checkOptions('settled', options, ['wait']);
   const wait = readWait('settled', options.wait ?? Infinity);
   return new Promise((resolve, reject) => {

@@ -169,11 +169,11 @@ export function resolveOptionsOf(
 
 /** Checks the store and the name. Call it first: if either is missing, all other arguments have shifted. */
 export function checkLock(store: LockStore, name: string): void {
-  checkStore(store);
+  checkStoreArgument(store);
   checkName(name);
 }
 
-export function checkStore(store: LockStore): void {
+export function checkStoreArgument(store: LockStore): void {
   if ([store?.acquire, store?.extend, store?.release].every(isFunction)) return;
   throw new TypeError(
     `The first argument must be a LockStore, such as new RedisStore(client), not ${shown(store)}`,
