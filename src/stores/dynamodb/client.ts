@@ -46,7 +46,7 @@ type Commands = Record<'GetItemCommand' | 'PutItemCommand', new (input: object) 
 
 let commands: Promise<Commands> | undefined;
 
-async function loadCommands(): Promise<Commands> {
+export async function loadCommands(): Promise<Commands> {
   try {
     // Bundlers need the literal. With the cast, this file compiles without the types of the SDK.
     return await import('@aws-sdk/client-dynamodb' as string);

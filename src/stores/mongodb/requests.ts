@@ -11,7 +11,7 @@ import type { LockDocument } from './document.js';
 import type { Stream } from './stream.js';
 
 const plainValues = { promoteValues: true, promoteLongs: true, useBigInt64: false, raw: false };
-const reading = { ...plainValues, readPreference: 'primary' };
+export const reading = { ...plainValues, readPreference: 'primary' };
 
 /** The options of a write. It waits for a majority, since a grant must survive a failover. */
 const writing = { ...reading, ignoreUndefined: true, writeConcern: { w: 'majority' } };

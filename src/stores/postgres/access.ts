@@ -40,18 +40,24 @@ export interface PostgresAccess extends Access<PostgresQuery> {
 /**
  * @param timeout the longest wait for one answer, in milliseconds.
  * @param createListener creates the connection for notifications. Default: a connection like those of the client.
+ * @param warn is called if a connection is in a transaction of the application.
  * @throws TypeError for an unsupported client.
  */
 export function accessTo(
   client: PostgresClient | OwnPool<PgSender>,
   timeout: number,
   createListener?: () => PgListener,
+  warn = newWarning(),
 ): PostgresAccess {
-  const access = accessOf(client, timeout);
+  const access = accessOf(client, timeout, warn);
   return Object.assign(access, createListener && { openListener: listenerOfPg(createListener) });
 }
 
-function accessOf(client: PostgresClient | OwnPool<PgSender>, timeout: number): PostgresAccess {
+function accessOf(
+  client: PostgresClient | OwnPool<PgSender>,
+  timeout: number,
+  warn: () => void,
+): PostgresAccess {
   if (isOwnPool(client)) {
     const query = preparing((statement) => client.use((each) => each.query(statement)));
     return Object.assign(accessToOwnPool(client, query), {
@@ -61,7 +67,7 @@ function accessOf(client: PostgresClient | OwnPool<PgSender>, timeout: number): 
   }
   const library = sqlLibraryOf(client);
   const accessFor = accesses[library as keyof typeof accesses];
-  if (accessFor) return accessFor(client as never, timeout);
+  if (accessFor) return accessFor(client as never, timeout, warn);
   if (!library && typeof client === 'function') {
     const ask = throughFunction(client as PostgresQuery, deadAfter(timeout));
     const access = unpooledExecutor(ask, isReadOnly, pool);
@@ -81,13 +87,13 @@ const newWarning = () =>
   );
 
 const accesses = {
-  pg(client: PgClient, timeout: number): PostgresAccess {
+  pg(client: PgClient, timeout: number, warn: () => void): PostgresAccess {
     const limit = deadAfter(timeout);
     const pool = client as PgPool;
     // The operator `in` would miss a pool behind a Proxy that creates it on first use.
-    if (!pool.Client) return accessToSingle(client as SinglePgClient, limit);
+    if (!pool.Client) return accessToSingle(client as SinglePgClient, limit, warn);
     const openListener = listenerOfPg(() => new pool.Client(pool.options));
-    return Object.assign(throughPgPool(pool, timeout, newWarning()), {
+    return Object.assign(throughPgPool(pool, timeout, warn), {
       openListener,
       usesOneDatabase: true,
     });
@@ -99,8 +105,7 @@ const accesses = {
       usesOneDatabase: true,
     };
   },
-  pglite(client: PGliteClient): PostgresAccess {
-    const warn = newWarning();
+  pglite(client: PGliteClient, _timeout: number, warn: () => void): PostgresAccess {
     return {
       async query(text, values) {
         const result = await client.query(text, values);
@@ -112,7 +117,9 @@ const accesses = {
       usesOneDatabase: true,
     };
   },
-} satisfies Partial<Record<Library, (client: never, timeout: number) => PostgresAccess>>;
+} satisfies Partial<
+  Record<Library, (client: never, timeout: number, warn: () => void) => PostgresAccess>
+>;
 
 /** A `Client` of pg, with properties that its types leave out. */
 interface SinglePgClient extends PgClient {
@@ -126,9 +133,8 @@ interface SinglePgClient extends PgClient {
  * Sends statements through a single client of pg, and never cancels them: by the time a cancel request arrives, the
  * connection may be running a statement of the application.
  */
-function accessToSingle(client: SinglePgClient, limit: number): PostgresAccess {
+function accessToSingle(client: SinglePgClient, limit: number, warn: () => void): PostgresAccess {
   const Client = client.constructor as PgPool['Client'];
-  const warn = newWarning();
   const query = preparing(async (statement) => {
     const result = await client.query({ ...statement, query_timeout: limit });
     if (isInTransaction(client)) warn();

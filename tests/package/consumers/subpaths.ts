@@ -17,6 +17,7 @@ import {
   subscribe,
   tryAcquire,
 } from 'dlock-js';
+import { type CheckOptions, checkStore, type Finding, type StoreReport } from 'dlock-js/check';
 import {
   type DynamoClient,
   DynamoStore,
@@ -235,4 +236,9 @@ export async function mistakesDoNotCompile(store: LockStore, lease: Lease | null
 export async function hourly(url: string | undefined, options: OpenStoreOptions): Promise<Job> {
   const store: OpenedStore = await openStore(url, { ...options, ttl: '1m' });
   return schedule(store, 'import', '0 * * * *', ({ signal }, { time }) => [time, signal]);
+}
+
+export async function unsafeFindings(store: LockStore, options: CheckOptions): Promise<Finding[]> {
+  const report: StoreReport = await checkStore(store, options);
+  return report.findings.filter(({ level }) => level === 'unsafe');
 }

@@ -1,0 +1,66 @@
+/** Tells a refusal that will be the same tomorrow from an outage. */
+import { causesOf, reasonOf } from '../base/errors/errors.js';
+import * as mysql from '../stores/mysql/errors.js';
+import * as postgres from '../stores/postgres/errors.js';
+import { briefly, type Finding, finding } from './findings.js';
+import { readOnly } from './servers/reading.js';
+
+/** Redis has no codes for its errors, and neither have the errors that the stores themselves raise. */
+const lastingMessages = [
+  /NOPERM|no permissions|unknown command|CROSSSLOT/, // Redis
+  /as its insertId/, // MySQL, with a trigger that this user cannot see
+  /not authorized|not allowed to do action/, // MongoDB, DynamoDB
+  /needs the partition key/, // DynamoDB
+  /permission denied/, // etcd, files
+  /must be a directory|belongs to user \d|^EROFS/, // files
+  /run with -C/, // Memcached
+];
+
+/** An unknown column, missing privileges, a value out of range, and a column without a default. */
+const lastingInMysql: readonly unknown[] = [1054, 1142, 1143, 1264, 1364];
+
+/** The SQLSTATEs about values, constraints, permissions and definitions. */
+const lastingInPostgres = /^(22|23|42|55000)/;
+
+/** MongoDB's code for a server that is not the primary. */
+const notWritablePrimary = 10107;
+
+/**
+ * Returns undefined for an outage.
+ *
+ * @param error the StoreError for a request of a trial lock.
+ */
+export function findingForRefusal(error: unknown): Finding | undefined {
+  const { cause } = Object(error);
+  const has = (test: (each: unknown) => boolean) => [...causesOf(cause)].some(test);
+  const reason = briefly(cause);
+  if (has(isReadOnly)) return readOnly(reason);
+  if (has((each) => /^there is no table/.test(reasonOf(each))))
+    return finding('table-missing', `Every request fails (${reason}).`);
+  if (has((each) => /^MOVED \d/.test(reasonOf(each)))) return clusterNode();
+  if (!has(isLasting)) return undefined;
+  return finding(
+    'locks-fail',
+    `The store's requests are refused (${reason}). Compare the permissions with the store's page of the manual. A table must be as schema() makes it, without triggers.`,
+  );
+}
+
+export function clusterNode(): Finding {
+  return finding(
+    'cluster-node',
+    'The server is one node of a cluster, and refuses the locks of the other nodes with MOVED. Use a client for clusters, or a URL with redis+cluster://.',
+  );
+}
+
+function isReadOnly(error: unknown): boolean {
+  const isSecondary = Object(error).code === notWritablePrimary;
+  return isSecondary || postgres.isReadOnly(error) || mysql.isReadOnly(error);
+}
+
+function isLasting(error: unknown): boolean {
+  const { sqlState, errno } = Object(error);
+  // MySQL's SQLSTATEs say too little: it also uses 42000 for its limits on connections.
+  if (sqlState) return lastingInMysql.includes(errno);
+  const isOfPostgres = lastingInPostgres.test(postgres.sqlStateOf(error) ?? '');
+  return isOfPostgres || lastingMessages.some((message) => message.test(reasonOf(error)));
+}

@@ -1,0 +1,190 @@
+/** What `checkStore` finds on MySQL or MariaDB, and their clients. */
+import assert from 'node:assert/strict';
+import { after, describe, test } from 'node:test';
+import { tryAcquire } from 'dlock-js';
+import { MysqlStore, schema } from 'dlock-js/mysql';
+import { openStore } from 'dlock-js/open';
+import { createPool as createMariadbPool } from 'mariadb';
+import { createConnection, createPool, type PoolOptions } from 'mysql2/promise';
+import { eventually } from '../../../src/testing/fixture.js';
+import { startMysql } from '../../support/servers.js';
+import { assertFinds, type Expected, startBalancer, withPort } from './findings.js';
+
+const settings = '--innodb-flush-log-at-trx-commit=1 --innodb-lock-wait-timeout=1 --log-bin=log';
+const start = (id: number) =>
+  startMysql([...settings.split(' '), `--server-id=${id}`], { onHost: true });
+const [server, other] = await Promise.all([start(1), start(2)]);
+after(() => Promise.all([server.stop(), other.stop()]));
+const table = schema();
+
+/** Resolves to the rows of the last statement. */
+async function run(url: string, ...statements: string[]) {
+  await using connection = await createConnection(url);
+  let rows: unknown;
+  for (const statement of statements) [rows] = await connection.query(statement);
+  return rows as Record<string, unknown>[];
+}
+
+const [{ version } = {}] = await run(server.url, 'SELECT @@version AS version');
+const isMariadb = `${version}`.includes('MariaDB');
+
+let databases = 0;
+
+/** Resolves to the URL of a new database, in which these statements have run. */
+async function databaseWith(...statements: string[]): Promise<string> {
+  const name = `db${++databases}`;
+  await run(server.url, `CREATE DATABASE ${name}`, `USE ${name}`, ...statements);
+  return `${server.url}/${name}`;
+}
+
+let users = 0;
+
+/** Resolves to the URL of a new user with the permissions of the manual. */
+async function asUser(url: string, rights = 'SELECT, INSERT, UPDATE, DELETE ON dlock_locks') {
+  const user = `user${++users}`;
+  await run(url, `CREATE USER ${user}`, `GRANT ${rights} TO ${user}`);
+  return url.replace('root', user);
+}
+
+const poolAt = (uri: string, options?: PoolOptions) => createPool({ uri, ...options });
+const oneConnection = { 'one-connection': /dlock --check/ };
+const trigger = 'CREATE TRIGGER touch BEFORE UPDATE ON dlock_locks FOR EACH ROW SET @touched = 1';
+
+const tables: [what: string, statements: string[], Expected][] = [
+  ['is as schema() makes it', [table], {}],
+  ['has no key', [table.replace('PRIMARY KEY', '')], { 'table-definition': /primary key/ }],
+  [
+    'has an AUTO_INCREMENT column',
+    [table, 'ALTER TABLE dlock_locks ADD n INT AUTO_INCREMENT UNIQUE'],
+    { 'table-definition': /AUTO_INCREMENT/ },
+  ],
+  ['has a trigger', [table, trigger], { 'table-definition': /trigger touch/ }],
+  ['has too small a column', [table.replace(/ends +BIGINT/, 'ends INT')], { 'locks-fail': /ends/ }],
+  ['is in memory', [table.replace('InnoDB', 'MEMORY')], { durability: /InnoDB/ }],
+];
+
+describe('the table', { concurrency: 4 }, () => {
+  for (const [what, statements, expected] of tables) {
+    test(what, async () => {
+      await assertFinds(await databaseWith(...statements), expected);
+    });
+  }
+
+  test('gives a user with the permissions of the manual no false alarm', async () => {
+    await assertFinds(await asUser(await databaseWith(table)), {});
+  });
+
+  test('has a trigger, which MySQL hides from such a user', async () => {
+    const url = await asUser(await databaseWith(table, trigger));
+    await assertFinds(
+      url,
+      isMariadb ? { 'table-definition': /trigger/ } : { 'locks-fail': /trigger/ },
+    );
+  });
+
+  test('is missing, and stays so, even for a store that has created it before', async () => {
+    const url = await databaseWith();
+    const notCreated = { 'not-created': /no table dlock_locks/ };
+    await assertFinds(url, notCreated);
+    await assertFinds(url, { 'table-missing': /no table/ }, { createTable: false });
+    await using store = await openStore(url);
+    await (await tryAcquire(store, 'import'))?.release();
+    await store.settled?.();
+    await run(url, 'DROP TABLE dlock_locks');
+    await assertFinds(store, notCreated);
+    assert.deepEqual(await run(url, 'SHOW TABLES'), []);
+  });
+
+  test('is forbidden to the user', async () => {
+    const url = await databaseWith(table, 'CREATE TABLE orders (id int)');
+    await assertFinds(await asUser(url, 'SELECT ON orders'), { 'table-missing': /permissions/ });
+  });
+});
+
+describe('the client', { concurrency: 4 }, () => {
+  test('is a pool of mysql2 or mariadb', async () => {
+    const url = await databaseWith(table);
+    await using sound = poolAt(url);
+    await assertFinds(new MysqlStore(sound), oneConnection);
+    await using impatient = poolAt(url, { waitForConnections: false });
+    await assertFinds(new MysqlStore(impatient), {
+      ...oneConnection,
+      'client-setting': /waitForConnections/,
+    });
+    const pool = createMariadbPool(`${url.replace('mysql', 'mariadb')}?connectionLimit=2`);
+    await using _pool = { [Symbol.asyncDispose]: () => pool.end() };
+    await assertFinds(new MysqlStore(pool), oneConnection);
+  });
+
+  test('is a function, which hides its transactions', async () => {
+    await using pool = poolAt(await databaseWith(table));
+    const store = new MysqlStore((text, values) => pool.query(text, values));
+    await assertFinds(store, { ...oneConnection, 'settings-unread': /query function/ });
+  });
+
+  for (const [statement, message] of [
+    ['BEGIN', /open transaction/],
+    ['SET autocommit = 0', /autocommit off/],
+  ] as const) {
+    test(`has sent ${statement}`, async () => {
+      await using connection = await createConnection(await databaseWith(table));
+      await connection.query(statement);
+      await assertFinds(new MysqlStore(connection), { uncommitted: message });
+    });
+  }
+});
+
+describe('the server', async () => {
+  const [url, otherUrl] = [`${server.url}/app`, `${other.url}/app`];
+  for (const each of [server, other]) {
+    const grant = 'GRANT SELECT, INSERT, UPDATE, DELETE ON dlock_locks TO app';
+    await run(each.url, 'CREATE DATABASE app', 'USE app', table, 'CREATE USER app', grant);
+  }
+
+  test('is one of two behind an address', async () => {
+    await using balancer = await startBalancer([server, other]);
+    await assertFinds(withPort(url, balancer), { 'several-servers': /got a lock/ });
+  });
+
+  test('does not flush commits', async (t) => {
+    await run(otherUrl, 'SET GLOBAL innodb_flush_log_at_trx_commit = 0');
+    t.after(() => run(otherUrl, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1'));
+    await assertFinds(otherUrl, { durability: /innodb_flush_log_at_trx_commit = 0/ });
+  });
+
+  test('has become read-only, and the pool reaches the next primary', async () => {
+    const servers = [other];
+    await using balancer = await startBalancer(servers);
+    await using pool = poolAt(withPort(url.replace('root', 'app'), balancer));
+    await pool.query('DO 0');
+    await run(otherUrl, 'SET GLOBAL read_only = 1');
+    servers[0] = server;
+    await assertFinds(new MysqlStore(pool), { ...oneConnection, unsteady: /replica/ });
+  });
+
+  test('is read-only, and gets no write from a user who could write', async () => {
+    await run(otherUrl, 'SET GLOBAL read_only = 1', 'DELETE FROM dlock_locks');
+    await using balancer = await startBalancer([server, other]);
+    await Promise.all([
+      assertFinds(otherUrl.replace('root', 'app'), { replica: /read-only/ }),
+      assertFinds(otherUrl, { 'possible-replica': /tried no lock/ }),
+      assertFinds(withPort(url, balancer), { replica: /Some connections/ }),
+    ]);
+    assert.deepEqual(await run(otherUrl, 'SELECT * FROM dlock_locks'), []);
+  });
+
+  const skip = !isMariadb && 'MySQL 8 does not show that it replicates';
+  test('is read-only and replicates', { skip }, async () => {
+    const [{ File, Position } = {}] = await run(url, 'SHOW MASTER STATUS');
+    await run(
+      otherUrl,
+      'SET GLOBAL read_only = 1',
+      `CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = ${server.port}, MASTER_USER = 'root', MASTER_LOG_FILE = '${File}', MASTER_LOG_POS = ${Position}`,
+      'START SLAVE',
+    );
+    const replicates = async () =>
+      (await run(otherUrl, "SHOW STATUS LIKE 'Slave_running'"))[0]?.Value === 'ON';
+    await eventually('the server replicates', replicates);
+    await Promise.all([assertFinds(otherUrl, { replica: /replica/ }), assertFinds(url, {})]);
+  });
+});

@@ -1,0 +1,235 @@
+/** What `checkStore` finds on Memcached, etcd, MongoDB and DynamoDB, and in a quorum. */
+import assert from 'node:assert/strict';
+import { after, describe, test } from 'node:test';
+import { DynamoDB } from '@aws-sdk/client-dynamodb';
+import { tryAcquire } from 'dlock-js';
+import { checkStore } from 'dlock-js/check';
+import { DynamoStore } from 'dlock-js/dynamodb';
+import { indexes, MongoStore } from 'dlock-js/mongodb';
+import { openStore } from 'dlock-js/open';
+import { QuorumStore } from 'dlock-js/quorum';
+import { MemcacheClient } from 'memcache-client';
+import { MongoClient } from 'mongodb';
+import { passOn, startProxy } from '../../support/proxy/proxy.js';
+import { localConfig, startDynamodb } from '../../support/servers/dynamodb.js';
+import { startEtcdCluster } from '../../support/servers/etcd.js';
+import { startMongodb, withoutMongodb } from '../../support/servers/mongodb.js';
+import { startTwemproxy } from '../../support/servers/twemproxy.js';
+import { startEtcd, startMemcached, startRedis } from '../../support/servers.js';
+import { assertFinds, assertUnsafe, startBalancer, withPort } from './findings.js';
+
+const at = (scheme: string, { port }: { port: number }) => `${scheme}://127.0.0.1:${port}`;
+
+describe('Memcached', { concurrency: true }, () => {
+  test('as the manual describes it has no finding, unless a proxy hides its stats', async () => {
+    await using server = await startMemcached();
+    await assertFinds(at('memcache', server), {});
+    await using proxy = await startTwemproxy('memcached', server.port);
+    await assertFinds(at('memcache', proxy), { 'settings-unread': /evictions/ });
+  });
+
+  test('runs with -C or -M', async () => {
+    await using withoutCas = await startMemcached(['-C']);
+    await assertFinds(at('memcache', withoutCas), { 'no-compare-and-swap': /-C/ });
+    await using withoutEvictions = await startMemcached(['-M']);
+    await assertFinds(at('memcache', withoutEvictions), { 'server-setting': /-M/ });
+  });
+
+  for (const [size, count, expected] of [
+    [32, 60_000, { eviction: /as small and as fresh/ }],
+    [10_000, 1_000, { 'memory-pressure': /larger or older/ }],
+  ] as const) {
+    test(`has evicted items of ${size} bytes`, async () => {
+      await using server = await startMemcached(['-m', '2']);
+      await assertFinds(at('memcache', server), {});
+      const cache = new MemcacheClient({ server: server.address, cmdTimeout: 60_000 });
+      await using _cache = { [Symbol.asyncDispose]: async () => cache.shutdown() };
+      const set = (_: unknown, index: number) => cache.set(`page:${index}`, 'x'.repeat(size));
+      await Promise.all(Array.from({ length: count }, set));
+      await assertFinds(at('memcache', server), expected, { ttl: '10m' });
+    });
+  }
+
+  test('is one of two behind an address', async () => {
+    await using first = await startMemcached();
+    await using second = await startMemcached();
+    await using balancer = await startBalancer([first, second]);
+    await assertFinds(at('memcache', balancer), { 'several-servers': /got a lock/ });
+  });
+});
+
+describe('etcd', { concurrency: true }, () => {
+  test('has no finding as a single node, but two such nodes are no cluster', async () => {
+    await using first = await startEtcd();
+    await assertFinds(at('etcd', first), {});
+    await using second = await startEtcd(['--initial-cluster-token', 'second']);
+    const url = `${at('etcd', first)},127.0.0.1:${second.port}`;
+    await assertFinds(url, { 'several-servers': /different clusters/ });
+  });
+
+  test('is judged by its version if it is a cluster', async () => {
+    await using cluster = await startEtcdCluster();
+    for (const [version, expected] of [
+      ['3.4.30', { 'server-version': /3\.4\.42/ }],
+      ['3.5.27', { 'server-setting': /3\.5\.28/ }],
+      ['3.5.28', {}],
+      ['3.6.10', {}],
+    ] as const) {
+      // The tests have one version of etcd, so a proxy reports the others.
+      await using proxy = await startProxy(cluster.nodes[0]?.port ?? 0, (link) => {
+        passOn(link);
+        link.server.unpipe().on('data', (bytes) => link.client.write(withVersion(bytes, version)));
+        link.server.resume();
+      });
+      await assertFinds(at('etcd', proxy), expected);
+    }
+  });
+
+  test('has reached its quota', async () => {
+    await using server = await startEtcd(['--quota-backend-bytes', '100000']);
+    const body = JSON.stringify({ key: 'AA==', value: 'A'.repeat(200_000) });
+    await fetch(`${server.url}/v3/kv/put`, { method: 'POST', body });
+    await assertFinds(at('etcd', server), { full: /quota/ });
+  });
+});
+
+/** Replaces the version in a status of etcd. Spaces make up for the difference in length. */
+function withVersion(bytes: Buffer, version: string): string {
+  const fields = /"version":"[^"]+","dbSize":"\d+"/;
+  return `${bytes}`.replace(fields, (old) => `"version":"${version}"`.padEnd(old.length));
+}
+
+describe('MongoDB', { skip: withoutMongodb }, () => {
+  test('is checked without creating a collection or an index', async () => {
+    await using set = await startMongodb();
+    await using client = new MongoClient(set.url);
+    const db = client.db();
+    await assertFinds(set.url, { 'not-created': /no collection dlock_locks/ });
+    assert.deepEqual(await db.listCollections().toArray(), []);
+
+    const locks = await db.createCollection('dlock_locks');
+    await assertFinds(set.url, { 'no-clean-up': /index/ });
+    await assertFinds(new MongoStore(locks), { 'no-clean-up': /index/ });
+    await locks.createIndexes(indexes());
+    const { location } = await assertFinds(set.url, {});
+    assert.equal((await assertFinds(new MongoStore(locks), {})).location, location);
+
+    const caseless = await db.createCollection('caseless', {
+      collation: { locale: 'en', strength: 2 },
+    });
+    await caseless.createIndexes(indexes());
+    await assertFinds(new MongoStore(caseless), { 'server-setting': /ignores case/ });
+  });
+
+  test('is a secondary, to which the client is tied', async () => {
+    await using set = await startMongodb(2);
+    await using client = new MongoClient(set.url);
+    const locks = client.db().collection('dlock_locks');
+    await locks.createIndexes(indexes());
+    await locks.insertOne({}, { writeConcern: { w: 2 } });
+    const { hosts, primary } = await client.db().command({ hello: 1 });
+    const secondary = hosts.find((host: string) => host !== primary);
+    const url = `mongodb://${secondary}/dlock?directConnection=true`;
+    const expected = { replica: /not (the )?primary/ };
+    await Promise.all([
+      assertUnsafe(url, expected),
+      assertUnsafe(`${url}&collection=missing`, expected),
+    ]);
+  });
+});
+
+describe('DynamoDB', async () => {
+  const server = await startDynamodb();
+  after(() => server.stop());
+
+  /** dynalite has no global tables, no time to live and no permissions, so `change` adds them to its answers. */
+  function storeWith(change: (output: object) => void, config = {}, table?: string) {
+    const client = new DynamoDB({ ...localConfig(server.port), ...config });
+    client.middlewareStack.add(
+      (next, { commandName }) =>
+        async (request) => {
+          const result = await next(request);
+          const expiry = { TimeToLiveStatus: 'ENABLED', AttributeName: 'expires' };
+          Object.assign(result.output, { TimeToLiveDescription: expiry });
+          if (commandName === 'DescribeTableCommand') change(Object(result.output).Table);
+          return result;
+        },
+      { step: 'initialize' },
+    );
+    const dispose = async () => client.destroy();
+    return Object.assign(new DynamoStore(client, { table }), { [Symbol.asyncDispose]: dispose });
+  }
+
+  test('as the manual describes it has no finding', async () => {
+    await using store = storeWith(() => {});
+    await assertFinds(store, {});
+  });
+
+  test('has no time to live', async (t) => {
+    const client = new DynamoDB(localConfig(server.port));
+    t.after(() => client.destroy());
+    await assertFinds(new DynamoStore(client), { 'no-clean-up': /time to live/ });
+  });
+
+  test('has a global table', async () => {
+    await using store = storeWith((table) => Object.assign(table, { Replicas: [{}] }));
+    await assertFinds(store, { 'several-servers': /global table/ });
+  });
+
+  test('does not let the user describe the table', async () => {
+    await using store = storeWith(() => assert.fail('not authorized'));
+    await assertFinds(store, { 'settings-unread': /DescribeTable/ });
+  });
+
+  test('lacks the table', async () => {
+    await using store = storeWith(() => {}, {}, 'other');
+    await assertFinds(store, { 'table-missing': /no table other/ });
+  });
+
+  test('is used in the adaptive retry mode', async () => {
+    await using store = storeWith(() => {}, { retryMode: 'adaptive' });
+    await assertFinds(store, { 'client-setting': /adaptive/ });
+  });
+});
+
+describe('a quorum', async () => {
+  const start = (...settings: string[]) => startRedis(['--appendonly', 'yes', ...settings]);
+  const [first, second, third] = await Promise.all([start(), start(), start()]);
+  const cache = await startMemcached();
+  after(() => Promise.all([first, second, third, cache].map((server) => server.stop())));
+
+  test('needs three members', async () => {
+    await assertFinds([first.url, second.url, at('memcache', cache)].join(), {});
+    await assertFinds([first.url, second.url].join(), { 'quorum-size': /three or five/ });
+  });
+
+  test('names the member that has a fault', async () => {
+    await using evicting = await start('--maxmemory', '9mb', '--maxmemory-policy', 'allkeys-lru');
+    await assertFinds([first.url, evicting.url, second.url].join(), {
+      eviction: new RegExp(`^Member 2 \\(${evicting.url}\\): `),
+    });
+  });
+
+  test('has two databases of one Redis, under two addresses', async () => {
+    await using proxy = await startProxy(first.port);
+    const url = [first.url, second.url, `${withPort(first.url, proxy)}/1`].join();
+    await assertFinds(url, { 'same-server': /^Member 3 [^\n]*$/ });
+  });
+
+  test('has two prefixes of one Memcached', async () => {
+    await using a = await openStore(at('memcache', cache), { prefix: 'a:' });
+    await using b = await openStore(at('memcache', cache), { prefix: 'b:' });
+    await using c = await openStore(first.url);
+    await assertFinds(new QuorumStore([a, b, c]), { 'same-server': /^Member 2 [^\n]*$/ });
+  });
+
+  test('is checked while a minority is down, and is an outage without a majority', async () => {
+    await using store = await openStore([first.url, second.url, third.url].join());
+    await using lease = await tryAcquire(store, 'import', { ttl: '10m' });
+    await third.kill();
+    await assertFinds(store, { 'member-unreachable': /^Member 3 / });
+    assert.equal(await lease?.release(), true);
+    await second.kill();
+    await assert.rejects(checkStore(store), { name: 'StoreError', message: /no majority/ });
+  });
+});
