@@ -1,0 +1,60 @@
+/** `dlock --check`. The other files of this folder test what it finds. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { after, describe, test } from 'node:test';
+import { assertLine, dlock, statusOf } from '../../support/command.js';
+import { blocksOf } from '../../support/documents.js';
+import { everyStore } from '../../support/every-store.js';
+import { startRedis } from '../../support/servers.js';
+
+const evicts = '--appendonly yes --maxmemory 50mb --maxmemory-policy volatile-lru';
+const evicting = await startRedis(evicts.split(' '));
+after(() => evicting.stop());
+
+test('an unsafe store gives 78, and the text that the manual shows', async () => {
+  const page = await readFile(new URL('../../../docs/check.md', import.meta.url), 'utf8');
+  const shown = blocksOf('check', page).find(({ language }) => language === 'console')?.code;
+  const { exitCode, stdout, stderr } = await dlock(['--check'], { store: evicting.url });
+  const withoutId = (text: unknown) => `${text}`.replace(/run_id \w+/, '');
+  assert.equal(withoutId(`$ dlock --check\n${stdout}`), withoutId(shown));
+  assert.deepEqual([exitCode, stderr], [78, '']);
+});
+
+test('the text says if the check could not see everything', async () => {
+  const { exitCode, stdout } = await dlock(['--check']);
+  assert.match(`${stdout}`, /^unknown \(not-created\)$.*could not see everything\.\n$/ms);
+  assert.equal(exitCode, 0);
+});
+
+test('an outage gives 69, with an error as JSON, and without the password', async () => {
+  await using server = await startRedis(['--requirepass', 'other']);
+  const store = server.url.replace('//', '//:zq7Geheim@');
+  const outcome = await dlock(['--check', '--json'], { store });
+  assert.equal(outcome.exitCode, 69);
+  assertLine(outcome, /the store cannot be used: .*WRONGPASS/);
+  const { code, message } = JSON.parse(`${outcome.stdout}`).error;
+  assert.equal(code, 'ERR_DLOCK_STORE');
+  assert.match(message, /WRONGPASS/);
+  assert.doesNotMatch(`${outcome.stdout}${outcome.stderr}`, /zq7Geheim/);
+});
+
+test('without the dashes, check is the name of a lock', async () => {
+  const { stdout } = await dlock(['check', '--', 'printenv', 'DLOCK_NAME']);
+  assert.equal(stdout, 'check\n');
+});
+
+describe('a store in use passes, and keeps no lock of the check', { concurrency: 2 }, () => {
+  for (const { kind, skip, start } of everyStore) {
+    test(kind, { skip: skip ?? false }, async () => {
+      await using running = await start();
+      const how = { store: running.url };
+      // A run on a quorum could end before the slowest member has created its table.
+      for (const store of running.url.split(',')) await dlock(['import', '--', 'true'], { store });
+      const { exitCode, stdout } = await dlock(['--check', '--json'], how);
+      const { ok, findings } = JSON.parse(`${stdout}`);
+      const graver = findings.filter(({ level }: { level: string }) => level !== 'advice');
+      assert.deepEqual([exitCode, ok, graver], [0, true, []]);
+      assert.deepEqual((await statusOf([], how)).locks, []);
+    });
+  }
+});
