@@ -46,6 +46,7 @@ export const manual = {
     'docs/migrating.md',
   ],
   Operations: [
+    'docs/check.md',
     'docs/shutdown.md',
     'docs/telemetry.md',
     'docs/troubleshooting.md',
