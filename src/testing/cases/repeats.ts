@@ -34,7 +34,8 @@ export const repeats: Case[] = [
       };
       await Promise.all(ways.map(repeat));
       for (const acquire of ways) {
-        await assertExpires({ other, lock, step }, async () => {
+        // The lease may last four steps longer than `short`, since the repetition asks for one more.
+        await assertExpires({ other, lock, step: (4 * step) / 3 }, async () => {
           assert.equal((await acquire(store, lock, short)).granted, true);
           // One step more, so that a store which lengthens the lease has to write a new expiry.
           assert.equal((await acquire(other, lock, Math.ceil(short + step))).granted, true);
