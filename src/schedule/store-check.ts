@@ -22,7 +22,7 @@ const checks = new WeakMap<LockStore, Check | 'passed'>();
  * Reports a wrong password or a missing table now, rather than at the first run. The jobs of a store share one request,
  * which leaves their own locks alone. After a failure, a job that starts later checks again.
  */
-export function checkStoreArgument(plan: Plan): void {
+export function probeStore(plan: Plan): void {
   const { store } = plan;
   const known = checks.get(store);
   if (known === 'passed') return;
