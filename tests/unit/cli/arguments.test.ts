@@ -49,6 +49,7 @@ test('invalid arguments are refused with their cause', () => {
     [['--status', '--once', 'today'], /--once requires the name/],
     [['--status', '--break', 'job'], /choose one/],
     [['check'], /put -- between .* dlock --check$/],
+    [['--check'], /--check requires --store or DLOCK_STORE/],
     [['--check', 'job'], /--check takes no lock and no command/],
     [['--check', '--', 'true'], /--check takes no lock and no command/],
     [['--check', '--once', 'today'], /--check takes no lock/],
