@@ -5,13 +5,12 @@
  * A store from `openStore` is itself the holder, which also shows that its address has moved to another server. A
  * store over the application's client takes no part: a subclass or a `select()` may put its locks elsewhere.
  */
-import { StoreError } from '../base/errors/errors.js';
 import type { Duplicate } from '../stores/shared/server-access.js';
 import { briefly, type Finding, finding } from './findings.js';
 import { findingForRefusal } from './refusals.js';
 import { isReplica } from './servers/index.js';
 import type { Reading } from './servers/reading.js';
-import { Subject } from './subject.js';
+import { type Check, Subject } from './subject.js';
 import { tooSlow } from './trial.js';
 import { claimAt, TrialLock } from './trial-lock.js';
 
@@ -24,23 +23,26 @@ export async function tryConnections(subject: Subject, reading: Reading): Promis
   const open = subject.opened?.duplicate ?? reading.duplicate;
   if (!open)
     return [unknown('it cannot duplicate this client', 'Run dlock --check with the same address.')];
-  const { unwrapped } = subject;
+  const { check, unwrapped } = subject;
   const hold = (holder: Subject) => holdAgainstOthers(holder, open);
   try {
-    return await (unwrapped ? hold(new Subject(unwrapped)) : withDuplicate(open, hold));
+    return await (unwrapped
+      ? hold(new Subject(check, unwrapped))
+      : withDuplicate(check, open, hold));
   } catch (error) {
-    const reason = briefly(error instanceof StoreError ? error.cause : error);
-    return [unknown(`a further connection failed: ${reason}`)];
+    return [unknown(`a further connection failed: ${briefly(error)}`)];
   }
 }
 
 async function holdAgainstOthers(holder: Subject, open: Open): Promise<Finding[]> {
-  const lock = new TrialLock(holder);
+  const lock = new TrialLock(holder.check, [holder]);
   try {
     await holder.connect();
     if (!(await lock.acquire(claimAt(holder)))) return [unknown('a free lock was refused')];
     for (let count = 0; count < challengers; count++) {
-      const found = await withDuplicate(open, (challenger) => challenge(lock, challenger));
+      const found = await withDuplicate(holder.check, open, (challenger) =>
+        challenge(lock, challenger),
+      );
       if (found) return [found];
     }
     return [];
@@ -65,9 +67,14 @@ async function challenge(lock: TrialLock, challenger: Subject): Promise<Finding 
   return lock.isStale ? tooSlow() : severalServers('got a lock that another one held');
 }
 
-async function withDuplicate<T>(open: Open, work: (subject: Subject) => Promise<T>): Promise<T> {
+async function withDuplicate<T>(
+  check: Check,
+  open: Open,
+  work: (subject: Subject) => Promise<T>,
+): Promise<T> {
+  check.signal.throwIfAborted();
   const duplicate = await open();
-  const subject = new Subject(duplicate, duplicate);
+  const subject = new Subject(check, duplicate, duplicate);
   return work(subject).finally(() => subject.close());
 }
 
@@ -85,7 +92,10 @@ function reachesReplica(): Finding {
   );
 }
 
-function unknown(reason: string, remedy = 'Run the check again.'): Finding {
+function unknown(
+  reason: string,
+  remedy = 'If this comes again, make sure yourself that it leads to one.',
+): Finding {
   return finding(
     'one-connection',
     `The check cannot see whether the address leads to several servers (${reason}). ${remedy}`,

@@ -3,21 +3,21 @@ import { causesOf, reasonOf } from '../base/errors/errors.js';
 import * as mysql from '../stores/mysql/errors.js';
 import * as postgres from '../stores/postgres/errors.js';
 import { briefly, type Finding, finding } from './findings.js';
-import { readOnly } from './servers/reading.js';
+import { readOnly, tableMissing } from './servers/reading.js';
 
 /** Redis has no codes for its errors, and neither have the errors that the stores themselves raise. */
 const lastingMessages = [
   /NOPERM|no permissions|unknown command|CROSSSLOT/, // Redis
-  /as its insertId/, // MySQL, with a trigger that this user cannot see
   /not authorized|not allowed to do action/, // MongoDB, DynamoDB
+  /requires authentication|failed validation/, // MongoDB
   /needs the partition key/, // DynamoDB
   /permission denied/, // etcd, files
   /must be a directory|belongs to user \d|^EROFS/, // files
   /run with -C/, // Memcached
 ];
 
-/** An unknown column, missing privileges, a value out of range, and a column without a default. */
-const lastingInMysql: readonly unknown[] = [1054, 1142, 1143, 1264, 1364];
+/** No database, an unknown column, missing privileges, a column without a default, and values that do not fit. */
+const lastingInMysql: readonly unknown[] = [1046, 1054, 1142, 1143, 1364, 1264, 1292, 1366, 1406];
 
 /** The SQLSTATEs about values, constraints, permissions and definitions. */
 const lastingInPostgres = /^(22|23|42|55000)/;
@@ -36,12 +36,15 @@ export function findingForRefusal(error: unknown): Finding | undefined {
   const reason = briefly(cause);
   if (has(isReadOnly)) return readOnly(reason);
   if (has((each) => /^there is no table/.test(reasonOf(each))))
-    return finding('table-missing', `Every request fails (${reason}).`);
+    return tableMissing('for the locks');
   if (has((each) => /^MOVED \d/.test(reasonOf(each)))) return clusterNode();
-  if (!has(isLasting)) return undefined;
+  const isSql = has(isLastingInSql);
+  if (!isSql && !has((each) => lastingMessages.some((message) => message.test(reasonOf(each)))))
+    return undefined;
+  const table = isSql ? ' The table must be as schema() makes it, without triggers.' : '';
   return finding(
     'locks-fail',
-    `The store's requests are refused (${reason}). Compare the permissions with the store's page of the manual. A table must be as schema() makes it, without triggers.`,
+    `The store's requests are refused (${reason}). Compare the server and the permissions with the store's page of the manual.${table}`,
   );
 }
 
@@ -57,10 +60,10 @@ function isReadOnly(error: unknown): boolean {
   return isSecondary || postgres.isReadOnly(error) || mysql.isReadOnly(error);
 }
 
-function isLasting(error: unknown): boolean {
+function isLastingInSql(error: unknown): boolean {
   const { sqlState, errno } = Object(error);
   // MySQL's SQLSTATEs say too little: it also uses 42000 for its limits on connections.
   if (sqlState) return lastingInMysql.includes(errno);
-  const isOfPostgres = lastingInPostgres.test(postgres.sqlStateOf(error) ?? '');
-  return isOfPostgres || lastingMessages.some((message) => message.test(reasonOf(error)));
+  const hasHiddenTrigger = /as its insertId/.test(reasonOf(error));
+  return hasHiddenTrigger || lastingInPostgres.test(postgres.sqlStateOf(error) ?? '');
 }

@@ -1,4 +1,5 @@
 /** A store while it is being checked. */
+import { onAbort } from '../base/abort.js';
 import { defaults } from '../base/arguments/defaults.js';
 import { refusedLoginFirst } from '../base/errors/connection-errors.js';
 import { type Operation, reasonOf, StoreError } from '../base/errors/errors.js';
@@ -17,7 +18,16 @@ export function outage(error: unknown, operation: Operation = 'acquire'): StoreE
   return new StoreError(message, { cause, lock: trialName, operation });
 }
 
+/** What the subjects of one check share. */
+export interface Check {
+  /** Aborts if no caller waits for the report any more. */
+  readonly signal: AbortSignal;
+  /** The names of earlier trial locks that are free again. Each new name leaves a row in a table for a day. */
+  readonly spareNames: string[];
+}
+
 export class Subject {
+  readonly check: Check;
   /** The store that gets the requests for the trial lock. */
   readonly store: LockStore;
   /** The store's times, in milliseconds. */
@@ -33,15 +43,16 @@ export class Subject {
    * If a store from `openStore` has not connected yet, a duplicate takes its place. The store itself would create its
    * table or index, and its client would keep the process alive. A Proxy around it still gets the trial.
    */
-  static async of(store: LockStore): Promise<Subject> {
+  static async of(check: Check, store: LockStore): Promise<Subject> {
     const opened = openedOf(store);
     const duplicate = opened?.isUnused ? await opened.duplicate().catch(throwOutage) : undefined;
     const tried = duplicate && store === opened?.store ? duplicate : store;
-    return new Subject(tried, duplicate, opened);
+    return new Subject(check, tried, duplicate, opened);
   }
 
   /** @param duplicate the store that the check has created for this subject, and has to close. */
-  constructor(store: LockStore, duplicate?: Duplicate, opened = openedOf(store)) {
+  constructor(check: Check, store: LockStore, duplicate?: Duplicate, opened = openedOf(store)) {
+    this.check = check;
     this.store = store;
     this.ttl = store.ttl ?? defaults.ttl;
     this.timeout = store.timeout ?? defaults.timeout;
@@ -61,6 +72,7 @@ export class Subject {
 
   /** Resolves to undefined for a custom store, and for one in memory. @throws StoreError. */
   async connect(): Promise<ServerAccess | undefined> {
+    this.check.signal.throwIfAborted();
     const store = this.#duplicate ?? this.store;
     const connecting = openedOf(store)?.connect().catch(throwOutage);
     const server = serverOf(connecting ? await this.answer(connecting) : store);
@@ -69,12 +81,22 @@ export class Subject {
     return server;
   }
 
-  /** Settles as `request` does, but rejects with a StoreError if that takes too long. */
-  answer<T>(request: Promise<T>, operation?: Operation): Promise<T> {
+  /** Settles as `request` does, but rejects with a StoreError if that takes too long, or the check is stopped. */
+  answer<T>(request: Promise<T>, operation?: Operation, ms = this.timeLimit): Promise<T> {
+    const { signal } = this.check;
     return new Promise((resolve, reject) => {
-      const late = () => reject(outage(noAnswer(this.store, this.timeLimit), operation));
-      const limit = new TimeLimit(this.timeLimit, late);
-      request.finally(() => limit.end()).then(resolve, reject);
+      const end = () => {
+        limit.end();
+        stopListening();
+      };
+      const fail = (cause: unknown) => {
+        end();
+        reject(outage(cause, operation));
+      };
+      const limit = new TimeLimit(ms, () => fail(noAnswer(this.store, ms)));
+      const stopListening = onAbort(signal, () => fail(signal.reason));
+      request.finally(end).then(resolve, reject);
+      if (signal.aborted) fail(signal.reason);
     });
   }
 

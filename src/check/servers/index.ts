@@ -8,7 +8,7 @@ import { readDirectory } from './file.js';
 import { readMemcached } from './memcached.js';
 import { readMongo } from './mongodb.js';
 import { isMysqlReplica, readMysql } from './mysql.js';
-import { readPostgres } from './postgres.js';
+import { isPostgresReplica, readPostgres } from './postgres.js';
 import type { Reading } from './reading.js';
 import { isRedisReplica, readRedis } from './redis.js';
 
@@ -29,7 +29,7 @@ export async function readServer(
     case 'dynamodb':
       return readDynamo(server, subject);
     case 'etcd':
-      return readEtcd(server);
+      return readEtcd(server, subject);
     case 'memcached':
       return readMemcached(server, subject);
     case 'file':
@@ -45,6 +45,7 @@ export async function isReplica(
   subject: Subject,
 ): Promise<boolean> {
   if (server?.kind === 'redis') return isRedisReplica(server, subject);
+  if (server?.kind === 'postgres') return isPostgresReplica(server, subject);
   return server?.kind === 'mysql' && isMysqlReplica(server, subject);
 }
 

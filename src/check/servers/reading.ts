@@ -44,7 +44,7 @@ export function listenerFindings(client: { listenerCount?(event: string): number
 export function notCreated(what: string): Finding {
   return finding(
     'not-created',
-    `There is no ${what} yet. The first lock creates it, but the check creates nothing, and so has tried no lock. Take a lock, and run the check again. If you have taken locks before, they are somewhere else.`,
+    `There is no ${what} yet. The first lock creates it, if the user may. The check creates nothing, and so has tried no lock. Take a lock, and run the check again. If you have taken locks before, they are somewhere else.`,
   );
 }
 
@@ -52,6 +52,14 @@ export function notCreated(what: string): Finding {
 export function readOnly(evidence: string): Finding {
   const message = `The server refuses writes, as a replica does (${evidence}). Connect to the primary.`;
   return finding('replica', message);
+}
+
+/** No lock is tried on a possible replica, since a write there could break its replication or a later failover. */
+export function possibleReplica(sign: string): Finding {
+  return finding(
+    'possible-replica',
+    `${sign}, so this server may be a replica. The check has therefore tried no lock. Make sure that all processes use the primary.`,
+  );
 }
 
 export function tableMissing(table: string): Finding {

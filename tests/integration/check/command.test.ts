@@ -6,6 +6,7 @@ import { assertLine, dlock, statusOf } from '../../support/command.js';
 import { blocksOf } from '../../support/documents.js';
 import { everyStore } from '../../support/every-store.js';
 import { startRedis } from '../../support/servers.js';
+import { ended, nextMessage, startWorker } from '../../support/workers.js';
 
 const evicts = '--appendonly yes --maxmemory 50mb --maxmemory-policy volatile-lru';
 const evicting = await startRedis(evicts.split(' '));
@@ -54,6 +55,10 @@ describe('a store in use passes, and keeps no lock of the check', { concurrency:
       const { ok, findings } = JSON.parse(`${stdout}`);
       const graver = findings.filter(({ level }: { level: string }) => level !== 'advice');
       assert.deepEqual([exitCode, ok, graver], [0, true, []]);
+      // Unlike the command, this process ends if nothing keeps it alive during the check.
+      const worker = startWorker(new URL('./workers/start-up.ts', import.meta.url), running.url);
+      assert.ok(Array.isArray(await nextMessage(worker)));
+      assert.equal(await ended(worker), 0);
       assert.deepEqual((await statusOf([], how)).locks, []);
     });
   }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { LockStore } from 'dlock-js';
 import { checkStore, type Finding, type StoreReport } from 'dlock-js/check';
 import { type OpenStoreOptions, openStore } from 'dlock-js/open';
-import { startProxy, type TcpProxy } from '../../support/proxy/proxy.js';
+import { passOn, startProxy, type TcpProxy } from '../../support/proxy/proxy.js';
 
 /** For each code, a pattern for the message. */
 export type Expected = Record<string, RegExp>;
@@ -51,6 +51,19 @@ function assertHas(findings: readonly Finding[], expected: Expected): void {
 export function startBalancer(servers: readonly { readonly port: number }[]): Promise<TcpProxy> {
   let connections = 0;
   return startProxy(() => servers[connections++ % servers.length]?.port ?? 0);
+}
+
+/** A proxy that cuts the first connection over which a client sends this text. */
+export function cutOnceAt({ port }: { readonly port: number }, text: string): Promise<TcpProxy> {
+  let hasCut = false;
+  return startProxy(port, (link) => {
+    link.client.on('data', (bytes) => {
+      if (hasCut || !bytes.includes(text)) return;
+      hasCut = true;
+      link.cut();
+    });
+    passOn(link);
+  });
 }
 
 /** The same URL with another port. */

@@ -48,6 +48,8 @@ async function asUser(url: string, rights = 'SELECT, INSERT, UPDATE, DELETE ON d
 
 const poolAt = (uri: string, options?: PoolOptions) => createPool({ uri, ...options });
 const oneConnection = { 'one-connection': /dlock --check/ };
+/** What a user with the permissions of the manual is told. */
+const hiddenRole: Expected = isMariadb ? {} : { 'settings-unread': /replication_applier_status/ };
 const trigger = 'CREATE TRIGGER touch BEFORE UPDATE ON dlock_locks FOR EACH ROW SET @touched = 1';
 
 const tables: [what: string, statements: string[], Expected][] = [
@@ -71,14 +73,19 @@ describe('the table', { concurrency: 4 }, () => {
   }
 
   test('gives a user with the permissions of the manual no false alarm', async () => {
-    await assertFinds(await asUser(await databaseWith(table)), {});
+    const url = await asUser(await databaseWith(table));
+    await assertFinds(url, hiddenRole);
+    if (isMariadb) return;
+    const status = 'performance_schema.replication_applier_status';
+    await run(server.url, `GRANT SELECT ON ${status} TO ${new URL(url).username}`);
+    await assertFinds(url, {});
   });
 
   test('has a trigger, which MySQL hides from such a user', async () => {
     const url = await asUser(await databaseWith(table, trigger));
     await assertFinds(
       url,
-      isMariadb ? { 'table-definition': /trigger/ } : { 'locks-fail': /trigger/ },
+      isMariadb ? { 'table-definition': /trigger/ } : { ...hiddenRole, 'locks-fail': /trigger/ },
     );
   });
 
@@ -97,7 +104,10 @@ describe('the table', { concurrency: 4 }, () => {
 
   test('is forbidden to the user', async () => {
     const url = await databaseWith(table, 'CREATE TABLE orders (id int)');
-    await assertFinds(await asUser(url, 'SELECT ON orders'), { 'table-missing': /permissions/ });
+    await assertFinds(await asUser(url, 'SELECT ON orders'), {
+      ...hiddenRole,
+      'table-missing': /permissions/,
+    });
   });
 });
 
@@ -159,7 +169,11 @@ describe('the server', async () => {
     await pool.query('DO 0');
     await run(otherUrl, 'SET GLOBAL read_only = 1');
     servers[0] = server;
-    await assertFinds(new MysqlStore(pool), { ...oneConnection, unsteady: /replica/ });
+    await assertFinds(new MysqlStore(pool), {
+      ...oneConnection,
+      ...hiddenRole,
+      unsteady: /replica/,
+    });
   });
 
   test('is read-only, and gets no write from a user who could write', async () => {
@@ -173,18 +187,24 @@ describe('the server', async () => {
     assert.deepEqual(await run(otherUrl, 'SELECT * FROM dlock_locks'), []);
   });
 
-  const skip = !isMariadb && 'MySQL 8 does not show that it replicates';
-  test('is read-only and replicates', { skip }, async () => {
-    const [{ File, Position } = {}] = await run(url, 'SHOW MASTER STATUS');
+  test('replicates, with or without read_only', async () => {
+    const word = isMariadb ? 'MASTER' : 'SOURCE';
+    const [{ File, Position } = {}] = await run(
+      url,
+      isMariadb ? 'SHOW MASTER STATUS' : 'SHOW BINARY LOG STATUS',
+    );
+    const source = `X_HOST = '127.0.0.1', X_PORT = ${server.port}, X_USER = 'root', X_LOG_FILE = '${File}', X_LOG_POS = ${Position}`;
     await run(
       otherUrl,
-      'SET GLOBAL read_only = 1',
-      `CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = ${server.port}, MASTER_USER = 'root', MASTER_LOG_FILE = '${File}', MASTER_LOG_POS = ${Position}`,
-      'START SLAVE',
+      'SET GLOBAL read_only = 0',
+      `CHANGE ${isMariadb ? word : 'REPLICATION SOURCE'} TO ${source.replaceAll('X_', `${word}_`)}`,
+      'START REPLICA',
     );
-    const replicates = async () =>
-      (await run(otherUrl, "SHOW STATUS LIKE 'Slave_running'"))[0]?.Value === 'ON';
-    await eventually('the server replicates', replicates);
+    await run(url, 'CREATE TABLE copied (id int)');
+    const replicates = async () => (await run(otherUrl, "SHOW TABLES LIKE 'copied'")).length > 0;
+    await eventually('the server replicates', replicates, 60_000);
+    await assertFinds(otherUrl, { 'possible-replica': /Replication/ });
+    await run(otherUrl, 'SET GLOBAL read_only = 1');
     await Promise.all([assertFinds(otherUrl, { replica: /replica/ }), assertFinds(url, {})]);
   });
 });

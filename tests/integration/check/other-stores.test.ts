@@ -16,7 +16,7 @@ import { startEtcdCluster } from '../../support/servers/etcd.js';
 import { startMongodb, withoutMongodb } from '../../support/servers/mongodb.js';
 import { startTwemproxy } from '../../support/servers/twemproxy.js';
 import { startEtcd, startMemcached, startRedis } from '../../support/servers.js';
-import { assertFinds, assertUnsafe, startBalancer, withPort } from './findings.js';
+import { assertFinds, assertUnsafe, cutOnceAt, startBalancer, withPort } from './findings.js';
 
 const at = (scheme: string, { port }: { port: number }) => `${scheme}://127.0.0.1:${port}`;
 
@@ -105,6 +105,9 @@ describe('MongoDB', { skip: withoutMongodb }, () => {
     await using client = new MongoClient(set.url);
     const db = client.db();
     await assertFinds(set.url, { 'not-created': /no collection dlock_locks/ });
+    await using proxy = await cutOnceAt(set.members[0] ?? assert.fail(), 'listCollections');
+    await using cutOff = await openStore(`${at('mongodb', proxy)}/dlock?directConnection=true`);
+    await assert.rejects(checkStore(cutOff), { name: 'StoreError' });
     assert.deepEqual(await db.listCollections().toArray(), []);
 
     const locks = await db.createCollection('dlock_locks');
@@ -119,6 +122,12 @@ describe('MongoDB', { skip: withoutMongodb }, () => {
     });
     await caseless.createIndexes(indexes());
     await assertFinds(new MongoStore(caseless), { 'server-setting': /ignores case/ });
+
+    const capped = await db.createCollection('capped', { capped: true, size: 4_096 });
+    await assertUnsafe(new MongoStore(capped), { 'table-definition': /capped/ });
+    await locks.deleteMany();
+    await locks.createIndex({ title: 1 }, { unique: true });
+    await assertFinds(set.url, { 'table-definition': /unique index/ });
   });
 
   test('is a secondary, to which the client is tied', async () => {
@@ -221,6 +230,16 @@ describe('a quorum', async () => {
     await using b = await openStore(at('memcache', cache), { prefix: 'b:' });
     await using c = await openStore(first.url);
     await assertFinds(new QuorumStore([a, b, c]), { 'same-server': /^Member 2 [^\n]*$/ });
+  });
+
+  test('has a member that cannot be compared with the others', async () => {
+    await using proxy = await cutOnceAt(cache, ':dlock-check-');
+    await using store = await openStore(at('memcache', proxy), { prefix: 'app/' });
+    await using others = await openStore(first.url);
+    await assertFinds(new QuorumStore([store, others]), {
+      'settings-unread': /^Member 1 .*on the same server/,
+      'quorum-size': /three/,
+    });
   });
 
   test('is checked while a minority is down, and is an outage without a majority', async () => {

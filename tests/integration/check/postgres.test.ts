@@ -5,15 +5,27 @@ import { tryAcquire } from 'dlock-js';
 import { checkStore } from 'dlock-js/check';
 import { openStore } from 'dlock-js/open';
 import { PostgresStore, schema } from 'dlock-js/postgres';
+import createKnex from 'knex';
 import { Client, Pool, type PoolConfig } from 'pg';
 import postgres from 'postgres';
 import { passOn, startProxy } from '../../support/proxy/proxy.js';
 import { startPgBouncer } from '../../support/servers/pgbouncer.js';
 import { startPostgres } from '../../support/servers/postgres.js';
 import { rememberWarnings } from '../../support/warnings.js';
-import { assertFinds, type Expected, startBalancer, withPort } from './findings.js';
+import { postgresRecipe } from '../docs/orm-recipes.js';
+import {
+  assertFinds,
+  assertUnsafe,
+  cutOnceAt,
+  type Expected,
+  startBalancer,
+  withPort,
+} from './findings.js';
 
-const [server, other] = await Promise.all([startPostgres(), startPostgres()]);
+const [server, other] = await Promise.all([
+  startPostgres(['-c wal_level=logical']),
+  startPostgres(),
+]);
 after(() => Promise.all([server.stop(), other.stop()]));
 const warnings = rememberWarnings();
 const table = schema();
@@ -98,7 +110,7 @@ describe('the table', { concurrency: 4 }, () => {
     assert.deepEqual(await run(url, "SELECT to_regclass('dlock_locks') AS id"), [{ id: null }]);
   });
 
-  test('gets few rows and no sweep from many checks', async () => {
+  test('gets one row and no sweep from many checks', async () => {
     const url = await databaseWith(table);
     let sent = '';
     await using proxy = await startProxy(server.port, (link) => {
@@ -111,8 +123,7 @@ describe('the table', { concurrency: 4 }, () => {
     for (let count = 0; count < 10; count++) await assertFinds(store, {});
     assert.match(sent, /INSERT INTO/);
     assert.doesNotMatch(sent, /DELETE FROM/);
-    // Each check has two trials. The tests beside this one take some of their names.
-    assert.ok((await run(url, 'SELECT FROM dlock_locks')).length < 10);
+    assert.equal((await run(url, 'SELECT FROM dlock_locks')).length, 1);
   });
 });
 
@@ -158,6 +169,21 @@ describe('the server', { concurrency: 4 }, () => {
     await assertFinds(withPort(await databaseWith(table), bouncer), { polling: /no notification/ });
   });
 
+  test('subscribes to the table of another server', async () => {
+    const url = await databaseWith(table, 'CREATE PUBLICATION everything FOR ALL TABLES');
+    await run(other.url, `CREATE DATABASE ${new URL(url).pathname.slice(1)}`);
+    const subscriber = withPort(url, other);
+    await run(
+      subscriber,
+      table,
+      `CREATE SUBSCRIPTION copy CONNECTION '${url}' PUBLICATION everything`,
+    );
+    await assertFinds(subscriber, { 'possible-replica': /subscription/ });
+    await assertFinds(url, {});
+    await using balancer = await startBalancer([server, ...Array(20).fill(other)]);
+    await assertUnsafe(withPort(url, balancer), { replica: /Some connections/ });
+  });
+
   test('is one of two behind an address', async () => {
     await run(server.url, table);
     await using first = await startBalancer([server, server, other]);
@@ -197,6 +223,19 @@ describe('the client', () => {
       'settings-unread': /query function/,
       polling: /cannot listen/,
     });
+  });
+
+  test('is the recipe for Knex, which numbers the parameters anew', async () => {
+    const connection = await databaseWith(table.replaceAll('timestamptz', 'timestamp'));
+    const knex = createKnex({ client: 'pg', connection });
+    await using _knex = { [Symbol.asyncDispose]: () => knex.destroy() };
+    await assertUnsafe(postgresRecipe('Knex', { knex }), { 'table-definition': /timestamptz/ });
+  });
+
+  test('loses its connection while the settings are read', async () => {
+    const url = await databaseWith(table.replaceAll('timestamptz', 'timestamp'));
+    await using proxy = await cutOnceAt(server, 'json_build_object');
+    await assertFinds(withPort(url, proxy), { 'table-definition': /timestamptz/ });
   });
 
   test('is in a transaction, of which only the next lock warns', async () => {

@@ -7,7 +7,7 @@ import { homedir } from 'node:os';
 import { join, relative } from 'node:path';
 import { describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type LockStore, StoreError } from 'dlock-js';
+import { type Attempt, type LockStore, StoreError, settled } from 'dlock-js';
 import { checkStore } from 'dlock-js/check';
 import { FileStore } from 'dlock-js/file';
 import { MemoryStore } from 'dlock-js/memory';
@@ -172,6 +172,22 @@ test('simultaneous calls share a check, and a signal ends only its own call', as
   const [first, second] = await others;
   assert.equal(first, second);
   assert.notEqual(await checkStore(store), first);
+});
+
+test('a check that nobody waits for only releases its lock, which `settled` awaits', async () => {
+  const store = new ScriptedStore();
+  const [attempt, abort] = [deferred<Attempt>(), new AbortController()];
+  store.answers.acquire = [
+    () => {
+      abort.abort(cut);
+      return attempt.promise;
+    },
+  ];
+  await assert.rejects(checkStore(store, { signal: abort.signal }), cut);
+  setImmediate(() => attempt.resolve({ granted: true }));
+  await settled(store);
+  const operations = store.requests.map(({ operation }) => operation);
+  assert.deepEqual(operations, ['acquire', 'release']);
 });
 
 test('invalid arguments fail before any request', async () => {
