@@ -9,7 +9,7 @@ import { readOnly, tableMissing } from './servers/reading.js';
 const lastingMessages = [
   /NOPERM|no permissions|unknown command|CROSSSLOT/, // Redis
   /not authorized|not allowed to do action/, // MongoDB, DynamoDB
-  /requires authentication|failed validation/, // MongoDB
+  /requires authentication|failed validation|is a view/, // MongoDB
   /needs the partition key/, // DynamoDB
   /permission denied/, // etcd, files
   /must be a directory|belongs to user \d|^EROFS/, // files

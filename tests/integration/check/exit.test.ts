@@ -25,3 +25,20 @@ describe('a process ends after a check whose further connections hang', { concur
     });
   }
 });
+
+test('a process ends although PostgreSQL never closes its side of the further connections', async () => {
+  await using running = await stores.postgres.start();
+  await using creator = await openStore(running.url);
+  await (await tryAcquire(creator, 'import'))?.release();
+  let connections = 0;
+  await using proxy = await startProxy(running.servers[0]?.port ?? 0, (link) => {
+    // The first two connections are those of the pool and its listener.
+    if (connections++ < 2) return passOn(link);
+    Object.assign(link.client, { allowHalfOpen: true });
+    link.client.pipe(link.server).pipe(link.client, { end: false });
+  });
+  const file = new URL('./workers/start-up.ts', import.meta.url);
+  const worker = startWorker(file, withPort(running.url, proxy));
+  assert.ok(!(await nextMessage<string[]>(worker)).includes('one-connection'));
+  assert.equal(await ended(worker), 0);
+});

@@ -77,7 +77,10 @@ describe('the table', { concurrency: 4 }, () => {
     await assertFinds(url, hiddenRole);
     if (isMariadb) return;
     const status = 'performance_schema.replication_applier_status';
-    await run(server.url, `GRANT SELECT ON ${status} TO ${new URL(url).username}`);
+    const { username } = new URL(url);
+    await run(server.url, `GRANT CREATE ON *.* TO ${username}`);
+    await assertFinds(url, hiddenRole);
+    await run(server.url, `GRANT SELECT ON ${status} TO ${username}`);
     await assertFinds(url, {});
   });
 

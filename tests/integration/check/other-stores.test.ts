@@ -20,7 +20,7 @@ import { assertFinds, assertUnsafe, cutOnceAt, startBalancer, withPort } from '.
 
 const at = (scheme: string, { port }: { port: number }) => `${scheme}://127.0.0.1:${port}`;
 
-describe('Memcached', { concurrency: true }, () => {
+describe('Memcached', () => {
   test('as the manual describes it has no finding, unless a proxy hides its stats', async () => {
     await using server = await startMemcached();
     await assertFinds(at('memcache', server), {});
@@ -44,9 +44,12 @@ describe('Memcached', { concurrency: true }, () => {
       await assertFinds(at('memcache', server), {});
       const cache = new MemcacheClient({ server: server.address, cmdTimeout: 60_000 });
       await using _cache = { [Symbol.asyncDispose]: async () => cache.shutdown() };
-      const set = (_: unknown, index: number) => cache.set(`page:${index}`, 'x'.repeat(size));
-      await Promise.all(Array.from({ length: count }, set));
+      let pages = 0;
+      const set = () => cache.set(`page:${pages++}`, 'x'.repeat(size));
+      while (pages < count) await Promise.all(Array.from({ length: 1_000 }, set));
       await assertFinds(at('memcache', server), expected, { ttl: '10m' });
+      await using proxy = await cutOnceAt(server, 'stats items');
+      await assertFinds(at('memcache', proxy), { 'settings-unread': /evicts locks/ });
     });
   }
 
@@ -235,8 +238,9 @@ describe('a quorum', async () => {
   test('has a member that cannot be compared with the others', async () => {
     await using proxy = await cutOnceAt(cache, ':dlock-check-');
     await using store = await openStore(at('memcache', proxy), { prefix: 'app/' });
-    await using others = await openStore(first.url);
-    await assertFinds(new QuorumStore([store, others]), {
+    await using server = await startMemcached();
+    await using other = await openStore(at('memcache', server));
+    await assertFinds(new QuorumStore([store, other]), {
       'settings-unread': /^Member 1 .*on the same server/,
       'quorum-size': /three/,
     });

@@ -132,6 +132,8 @@ describe('the server', { concurrency: 4 }, () => {
     const url = await databaseWith(
       table,
       'CREATE USER app',
+      // As before version 14.
+      'REVOKE SELECT (oid) ON pg_subscription FROM PUBLIC',
       'REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC',
       'GRANT SELECT, INSERT, UPDATE, DELETE ON dlock_locks TO app',
     );
