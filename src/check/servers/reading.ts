@@ -55,10 +55,10 @@ export function readOnly(evidence: string): Finding {
 }
 
 /** No lock is tried on a possible replica, since a write there could break its replication or a later failover. */
-export function possibleReplica(sign: string): Finding {
+export function possibleReplica(sign: string, remedy = ''): Finding {
   return finding(
     'possible-replica',
-    `${sign}, so this server may be a replica. The check has therefore tried no lock. Make sure that all processes use the primary.`,
+    `${sign}, so this server may be a replica. The check has therefore tried no lock. Make sure that all processes use the primary. ${remedy}`.trim(),
   );
 }
 
