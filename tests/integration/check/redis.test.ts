@@ -41,7 +41,7 @@ async function nodeRedis(url: string, options: object = { socket }) {
   return Object.assign(new RedisStore(client), { [Symbol.asyncDispose]: dispose });
 }
 
-function ioredis(options: RedisOptions) {
+function ioredis(options: Omit<RedisOptions, 'replyMapping'>) {
   const client = new Redis({ host: '127.0.0.1', socketTimeout: 60_000, ...options });
   const dispose = async () => client.disconnect();
   return Object.assign(new IoredisStore(client.on('error', ignore)), {

@@ -174,12 +174,12 @@ test('--help fits a terminal, names every option, variable and exit code, and ne
   for (const line of String(stdout).split('\n')) assert.ok(line.length <= 80, line);
   const source = await readFile(join(root, 'src/cli/flags.ts'), 'utf8');
   const options = [...source.matchAll(/^ {2}'?([\w-]+)'?: \{ type:/gm)].map((match) => match[1]);
-  assert.equal(options.length, 21);
+  assert.equal(options.length, 22);
   for (const option of options) assert.match(String(stdout), new RegExp(`--${option}\\b`));
   for (const word of ['STORE', 'NAME', 'FENCE', 'TTL', 'MAX_HOLD', 'RUN', 'OWNER']) {
     assert.match(String(stdout), new RegExp(`^  DLOCK_${word}`, 'm'));
   }
-  for (const code of [0, 64, 69, 70, 75, 76, 124, 126, 127]) {
+  for (const code of [0, 64, 69, 70, 75, 76, 78, 124, 126, 127]) {
     assert.match(String(stdout), new RegExp(`^  ${code} `, 'm'));
   }
 });

@@ -6,8 +6,10 @@ import { acquire, locked, once, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { type ScheduledRun, schedule } from 'dlock-js/schedule';
 import { execa } from 'execa';
-import { Pool } from 'pg';
+import { type Client, Pool } from 'pg';
 import type { ManagedStore } from '../../../src/open/managed-store.js';
+import { serverOf } from '../../../src/stores/shared/server-access.js';
+import type { OwnPool } from '../../../src/stores/shared/sql/connections.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { openDatabase } from '../../support/mysql.js';
 import { type Link, startProxy } from '../../support/proxy/proxy.js';
@@ -191,9 +193,9 @@ test('PostgreSQL: parameters and variables reach the server, and the URL takes p
   ]);
   await pool.query('SELECT FROM a.dlock_locks, b.dlock_locks, c.dlock_locks, "my-app".dlock_locks');
   await using store = await openStore(`${postgres.url}?application_name=cron`, { timeout: '7s' });
-  const { server } = await (store as ManagedStore).connect();
+  const server = serverOf((await (store as ManagedStore).connect()).store);
   assert.equal(server?.kind, 'postgres');
-  const { rows } = await server.pool.use((client) =>
+  const { rows } = await (server.client as OwnPool<Client>).use((client) =>
     client.query(
       "SELECT current_setting('application_name') || ' ' || current_setting('lock_timeout') AS settings",
     ),

@@ -28,7 +28,7 @@ test('a break leaves a holder alone that takes the lock between its read and its
     return client.xsend(...request);
   };
   const late = Object.create(client, { xsend: { value: xsend } });
-  const inspector = inspectMemcached(late, { host: '127.0.0.1', port: server.port }, 'dlock:');
+  const inspector = inspectMemcached(late, 'dlock:');
   await store.acquire('import', 'a', 60_000);
   assert.equal(await inspector.replace('import', { token: 'a' } as never, 'broken'), false);
   assert.equal(await store.release('import', 'b'), true);

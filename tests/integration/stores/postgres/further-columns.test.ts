@@ -40,6 +40,7 @@ test('further columns: the command reads and breaks locks', async () => {
   const inspector = inspectPostgres(
     { use: (work: (client: unknown) => unknown) => work(pool) } as never,
     'dlock:',
+    'dlock_locks',
   );
   for (const limit of [1, 2]) {
     const name = `broken ${limit}`;
