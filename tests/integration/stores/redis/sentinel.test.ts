@@ -26,6 +26,15 @@ for (const [name, open] of Object.entries(clients)) testClient(name, () => open(
 const creators = { 'node-redis 6': createSentinel, 'node-redis 5': createSentinel5 };
 
 for (const [version, create] of Object.entries(creators)) {
+  test(`a sentinel of ${version} is woken`, async (t) => {
+    const options = { name: group.name, sentinelRootNodes: [...group.sentinels] };
+    const client = (create as typeof createSentinel)(options);
+    await client.on('error', () => {}).connect();
+    t.after(() => client.destroy());
+    const store = new RedisStore(client);
+    await assertWakes(store, store, `woken by ${version}`);
+  });
+
   test(`a sentinel of ${version} set to return numbers as strings: every operation works`, async (t) => {
     const client = (create as typeof createSentinel)({
       name: group.name,
