@@ -127,6 +127,8 @@ export class RedisClients {
         ...this.#protocol,
         name,
         sentinelRootNodes: [node, ...others],
+        // Before node-redis 6.4, the client would otherwise send simultaneous requests one after another.
+        reserveClient: true,
         nodeClientOptions: { ...this.#options, database, socket: this.#socket(master, reject) },
         sentinelClientOptions: { ...unannounced, ...login, socket, pingInterval },
       }).then(resolve, reject);

@@ -41,6 +41,28 @@ describe('Redis', { concurrency: 3 }, () => {
     assert.equal(await attempt(`${master.url.replace('//', '//:inner@')}/3`), 'held');
   });
 
+  test('with Sentinel, simultaneous requests do not wait for each other’s answers', async () => {
+    await using master = await startRedis();
+    let attempts = 0;
+    // The proxy passes on no attempt until it has three.
+    await using proxy = await startProxy(master.port, ({ client, server, cut }) => {
+      for (const socket of [client, server]) socket.once('close', cut);
+      server.pipe(client);
+      const held: Buffer[] = [];
+      client.on('data', (bytes: Buffer) => {
+        attempts += `${bytes}`.match(/\ndlock:together/g)?.length ?? 0;
+        held.push(bytes);
+        const mustWait = `${Buffer.concat(held)}`.includes('together') && attempts < 3;
+        if (!mustWait) server.write(Buffer.concat(held.splice(0)));
+      });
+    });
+    await using sentinel = await startSentinel(`sentinel monitor main 127.0.0.1 ${proxy.port} 1\n`);
+    const url = `redis+sentinel://127.0.0.1:${sentinel.port}/main`;
+    await using store = await openStore(url, { timeout: '20s' });
+    const leases = await Promise.all([1, 2, 3].map((each) => acquire(store, `together ${each}`)));
+    for (const lease of leases) assert.equal(await lease.release(), true);
+  });
+
   test('a certificate is checked, unless a parameter turns that off', async () => {
     await using server = await startTlsRedis();
     const untrusted = /self-signed certificate.*cacert=FILE.*ssl_cert_reqs=none/;
