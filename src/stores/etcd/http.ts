@@ -32,10 +32,9 @@ export class HttpConnection implements PooledConnection {
     this.#agent = reportingClose(agent, onClosed);
   }
 
-  /** Checks the connection by requesting a path that does not exist. etcd answers that without a login or a leader. */
+  /** Checks the connection by asking for the version. etcd answers that without a login or a leader. */
   ping(): Promise<unknown> {
-    const ping = { path: 'ping', body: '{}', headers: {} };
-    return responseTo(post(this.#origin, ping, { agent: this.#agent }));
+    return responseTo(begin(`${this.#origin}/version`, { agent: this.#agent }).end());
   }
 
   /** @param onSent is called once the server may have received the request. */
@@ -55,15 +54,19 @@ export function post(
   { path, body, headers }: HttpRequest,
   options: object,
 ): ClientRequest {
-  const send = origin.startsWith('https:') ? secureRequest : request;
   const types = { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) };
-  const sent = send(`${origin}/v3/${path}`, {
+  const sent = begin(`${origin}/v3/${path}`, {
     method: 'POST',
     ...options,
     headers: { ...headers, ...types },
   });
-  sent.on('socket', (socket) => socket.unref());
   return sent.end(body);
+}
+
+/** Begins a request that does not keep the process alive. */
+function begin(url: string, options: object): ClientRequest {
+  const send = url.startsWith('https:') ? secureRequest : request;
+  return send(url, options).on('socket', (socket) => socket.unref());
 }
 
 function responseTo(sent: ClientRequest): Promise<HttpResponse> {

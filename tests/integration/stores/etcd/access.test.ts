@@ -4,6 +4,7 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { acquire, type LockStore, StoreError, settled, tryAcquire } from 'dlock-js';
 import { EtcdStore, type EtcdStoreOptions } from 'dlock-js/etcd';
+import { HttpConnection } from '../../../../src/stores/etcd/http.js';
 import { altered, eventually, thief } from '../../../../src/testing/fixture.js';
 import { acquireThroughOutages, ask, encode } from '../../../support/etcd-talk.js';
 import { startTlsEtcd } from '../../../support/servers/etcd.js';
@@ -57,6 +58,13 @@ describe('etcd with users', () => {
 
   test('permission for the range of the prefix is enough', async () => {
     await assertWorks(open(), open(), 'rights');
+  });
+
+  test('the ping needs no login, and its answer is no error that a tracer would record', async () => {
+    const connection = new HttpConnection(server.url, {});
+    await connection.open(() => {});
+    const answer = await connection.ping().finally(() => connection.destroy());
+    assert.equal(Object(answer).status, 200);
   });
 
   test('after a restart has made the login token invalid, holders and waiting processes log in again', async () => {
