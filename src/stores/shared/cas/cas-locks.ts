@@ -174,10 +174,25 @@ export class CasLocks {
       }
       for (const [index, { resolve }] of batch.entries()) resolve(answers[index]);
     } catch (error) {
-      for (const { reject } of batch) reject(error);
+      const spared = rejectFailed(batch, error);
+      if (spared.length > 0) return this.#send(name, spared);
     }
     return [];
   }
+}
+
+/**
+ * Rejects the operations of a batch that has failed, and returns those to be sent again. If attempts may have made the
+ * item too large for DynamoDB, the renewals and releases are sent again without them.
+ */
+function rejectFailed(batch: Operation[], error: unknown): Operation[] {
+  const hasAttempts = batch.some(({ isUrgent }) => !isUrgent);
+  const mayBeTooLarge = hasAttempts && Object(error).name === 'ValidationException';
+  return batch.filter(({ isUrgent, reject }) => {
+    if (isUrgent && mayBeTooLarge) return true;
+    reject(error);
+    return false;
+  });
 }
 
 /** Rejects the operations whose callers have timed out, and returns the others. */

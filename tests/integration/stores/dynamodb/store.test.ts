@@ -61,6 +61,26 @@ describe('dynamodb', { concurrency: 4 }, () => {
     assert.equal(Number(Item?.expires?.N), Math.ceil(end / 1_000) + 86_400);
   });
 
+  test('attempts that overfill an item do not fail the renewals and releases beside them', async () => {
+    // Long tokens fill the 400 KB of an item with few readers.
+    const tokenOf = (index: number) => `${index}`.padEnd(10_000, 'x');
+    const read = (index: number) => store.acquireShared('full', tokenOf(index), 600_000, Infinity);
+    await Promise.all(Array.from({ length: 40 }, (_, index) => read(index)));
+    const holders = {
+      renewal: () => store.extend('full', tokenOf(0), 600_000),
+      release: () => store.release('full', tokenOf(1)),
+    };
+    for (const [what, send] of Object.entries(holders)) {
+      // The first attempt is sent alone. The other two share a write with the holder.
+      const attempts = [40, 41, 42].map((index) => read(index).catch((error) => error.name));
+      assert.equal(await send(), true, what);
+      assert.deepEqual(
+        (await Promise.all(attempts)).slice(1),
+        Array(2).fill('ValidationException'),
+      );
+    }
+  });
+
   test('an answer without the time of the service is an error', async (t) => {
     const own = connect();
     t.mock.method(own, 'getItem', async () => ({ $metadata: {} }));
