@@ -6,6 +6,7 @@ import { deadAfter } from '../shared/pool/connection.js';
 import type { Access } from '../shared/sql/connections.js';
 import { Stalls } from '../shared/sql/stalls.js';
 import { isAboutTable, isAnswer, isReadOnly } from './errors.js';
+import { type SendOnce, searchingForPrimary } from './primary-search.js';
 
 type Send<Client> = (connection: Client, sql: string, values: unknown[]) => Promise<unknown>;
 
@@ -36,8 +37,12 @@ interface Pool<Client> {
   idleConnections?(): number;
   /** Only in mysql2: the pool with callbacks. */
   readonly pool?: {
-    /** 0 means no limit. */
-    readonly config?: { readonly connectionLimit?: number };
+    /** A limit of 0 means none. */
+    readonly config?: {
+      readonly connectionLimit?: number;
+      readonly queueLimit?: number;
+      readonly waitForConnections?: boolean;
+    };
     /** Undocumented: the requests that wait for a connection. */
     readonly _connectionQueue?: { readonly length: number };
     /** Undocumented: the idle connections. */
@@ -52,9 +57,6 @@ interface Pool<Client> {
  * answered. Such an error usually has nothing to do with the connection: the disk is full, or a privilege is missing.
  */
 const replacementPause = 200;
-
-/** The shortest time between two searches for a connection that accepts writes, in milliseconds. */
-const searchPause = 1_000;
 
 /**
  * Destroys connections on which a statement fails or gets no answer. The pools do not do that: they wait for a
@@ -78,7 +80,10 @@ export function accessToPool<Client>(
     return true;
   };
   const idleConnections = () => pool.idleConnections?.() ?? pool.pool?._freeConnections?.length;
-  const sendOnce: Query = async (sql, values) => {
+  // Such a pool would fail the application's requests while its connections are set aside.
+  const refusesWhenFull = () =>
+    pool.pool?.config?.waitForConnections === false || Boolean(pool.pool?.config?.queueLimit);
+  const sendOnce: SendOnce = async (sql, values, setAside) => {
     const connection = await pool.getConnection();
     let isInFlight = true;
     try {
@@ -90,7 +95,8 @@ export function accessToPool<Client>(
       return answer;
     } catch (error) {
       if (isInFlight) disconnect(connection);
-      if (shouldReplace(error)) connection.destroy();
+      if (setAside && isReadOnly(error) && !refusesWhenFull()) setAside.push(connection);
+      else if (shouldReplace(error)) connection.destroy();
       else connection.release();
       throw error;
     }
@@ -109,33 +115,6 @@ export function accessToPool<Client>(
       const isBusy = (waiting ?? pool.pool?._connectionQueue?.length ?? 0) > 0;
       return isBusy ? 'all connections of the pool are busy' : undefined;
     },
-  };
-}
-
-/**
- * Repeats a statement that the server has refused as read-only, once for each idle connection. After a failover, all of
- * them may lead to the old primary, and a lease has too few renewals to replace them one by one.
- *
- * @param sendOnce destroys the connection on which a statement is refused.
- */
-function searchingForPrimary(sendOnce: Query, idleConnections: () => number | undefined): Query {
-  let searchAt = -Infinity;
-  const beginSearch = () => {
-    if (clock.monotonic() < searchAt) return 0;
-    searchAt = clock.monotonic() + searchPause;
-    return idleConnections() ?? 0;
-  };
-  return async (sql, values) => {
-    let triesLeft: number | undefined;
-    for (;;) {
-      try {
-        return await sendOnce(sql, values);
-      } catch (error) {
-        if (!isReadOnly(error)) throw error;
-        triesLeft ??= beginSearch();
-        if (triesLeft-- === 0) throw error;
-      }
-    }
   };
 }
 

@@ -50,7 +50,7 @@ describe('mysql: a failover', { concurrency: true }, () => {
   };
 
   before(async () => {
-    primaries = await Promise.all([startMysql(), startMysql()]);
+    primaries = await Promise.all([startMysql(), startMysql(), startMysql()]);
     for (const { url } of primaries) {
       await as(
         url,
@@ -60,10 +60,12 @@ describe('mysql: a failover', { concurrency: true }, () => {
         schema('locks.dlock_locks'),
       );
     }
+    await as(primaries[2]?.url ?? '', 'SET GLOBAL read_only = ON');
   });
   after(() => Promise.all(primaries.map((server) => server.stop())));
 
-  const ports = () => primaries.map(({ port }) => port) as [number, number];
+  const ports = () =>
+    primaries.map(({ port }) => port) as [old: number, next: number, readOnly: number];
 
   test('when the old primary becomes read-only, pools switch to the new one', async (t) => {
     const [old, next] = ports();
@@ -128,16 +130,32 @@ describe('mysql: a failover', { concurrency: true }, () => {
       }
     };
 
+    const sessionIds = async (pool: mysql2.Pool) => {
+      const taken = await Promise.all(Array.from({ length: 10 }, () => pool.getConnection()));
+      const ids = taken.map(({ threadId }) => threadId);
+      for (const connection of taken) await connection.release();
+      return ids;
+    };
+    const remaining = async (before: number[], pool: mysql2.Pool) =>
+      (await sessionIds(pool)).filter((id) => before.includes(id));
+
     test(`${name}: one renewal replaces all idle connections that are read-only`, async () => {
       await using full = await openFull(ports()[1]);
       const store = new MysqlStore(full.pool, { ttl: '10m', timeout: '1m' });
       await using lease = await acquire(store, `renewed by ${name}`);
       await settled(store);
       await demote(full.pool);
-      await assert.rejects(lease.extend(), {
-        causeCode: 'ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION',
-      });
+      const before = await sessionIds(full.pool);
       await lease.extend();
+      assert.deepEqual(await remaining(before, full.pool), []);
+    });
+
+    test(`${name}: a request on a read-only server closes only one connection of the pool`, async () => {
+      await using full = await openFull(ports()[2]);
+      const before = await sessionIds(full.pool);
+      const store = new MysqlStore(full.pool, { timeout: '1m' });
+      await assert.rejects(store.extend(name, 'ours', 1_000), { errno: 1290 });
+      assert.equal((await remaining(before, full.pool)).length, 9);
     });
 
     test(`${name}: the store tries the idle connections again after the next failover`, async () => {
@@ -153,7 +171,7 @@ describe('mysql: a failover', { concurrency: true }, () => {
       });
     });
 
-    test(`${name}: if all connections stay read-only, a request tries no more than the idle ones`, async () => {
+    test(`${name}: if all connections stay read-only, a request tries only the idle ones and a new one`, async () => {
       await using full = await openFull(ports()[1]);
       let sent = 0;
       const getConnection = async () => {
@@ -171,7 +189,7 @@ describe('mysql: a failover', { concurrency: true }, () => {
       const store = new MysqlStore(client, { timeout: '1m' });
       const requests = [1, 2, 3].map(() => store.extend(name, 'ours', 1_000));
       await Promise.all(requests.map((request) => assert.rejects(request, { errno: 1792 })));
-      assert.ok(sent > 3 && sent <= 3 + 10, `${sent} statements were sent`);
+      assert.ok(sent > 3 && sent <= 3 + 10 + 1, `${sent} statements were sent`);
     });
   }
 
@@ -213,9 +231,9 @@ describe('mysql: a failover', { concurrency: true }, () => {
       await transaction.beginTransaction();
       await client.query('SET SESSION TRANSACTION READ ONLY');
       const store = new MysqlStore(client);
-      const failing = assert.rejects(store.extend(name, 'ours', 1_000), { errno: 1792 });
-      await Promise.all([failing, client.query('DO 0'), client.query('DO 0')]);
-      assert.equal(await store.extend(name, 'ours', 1_000), false);
+      const replacing = store.extend(name, 'ours', 1_000);
+      await Promise.all([replacing, client.query('DO 0'), client.query('DO 0')]);
+      assert.equal(await replacing, false);
       await transaction.commit();
       transaction.release();
     });
