@@ -13,7 +13,7 @@ import type { Attempt, LeaseOwner, LockStore } from '../store.js';
 import { type Caller, type Kind, whenAdmitted, withdrawn } from './admission.js';
 import { inBackground } from './background.js';
 import { Call, type Send } from './call.js';
-import { throttleRelease } from './release-line.js';
+import { passStuckReleases, throttleRelease } from './release-line.js';
 import { shareTry, stallAfter } from './shared-tries.js';
 import { noAnswer, reportStoreError } from './store-errors.js';
 import { addUnreleased, deleteUnreleased, doubtFromNow, releaseSuspects } from './unreleased.js';
@@ -248,9 +248,20 @@ export class LockRequest implements Lock {
       });
       return answer;
     };
+    // The releases ahead may hang on another node of a cluster.
+    void acquires.settled().then(() => {
+      if (this.#isServerAnswering)
+        passStuckReleases(this.store, () => this.releaseAbandoned('idle'));
+    });
     await giveBack({ acquires, ttl, longestPause: timeout, release });
     this.#isAbandoned = false;
     deleteUnreleased(this);
+  }
+
+  /** Whether the lock's server has answered each request in time, even if the caller had aborted by then. */
+  get #isServerAnswering(): boolean {
+    const wasOnlyAborted = !this.wasGranted && now() < this.sentAt + this.timeout;
+    return this.acquires.isAnswered && (!this.hasFailed || wasOnlyAborted);
   }
 
   /**

@@ -1,0 +1,78 @@
+/** The releases for a server that hangs do not hold up those for a server that answers, as in a cluster. */
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { type LockStore, tryAcquire } from '../../../src/index.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { isFree } from '../../../src/testing/fixture.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+import { type Fate, fail, hang, pass, replyAfter } from '../../support/fates.js';
+
+const clock = useFakeClock();
+let memory: MemoryStore;
+let store: LockStore;
+/** What becomes of the requests for the locks whose names begin with `sick`, and of the others. */
+let fates: Record<'sick' | 'acquire' | 'release', Fate>;
+/** The releases that were sent for the other locks. */
+let releases: string[];
+
+beforeEach(() => {
+  memory = new MemoryStore();
+  fates = { sick: hang, acquire: replyAfter(10), release: pass };
+  releases = [];
+  store = {
+    ttl: 600_000,
+    acquire: (name, ...rest) =>
+      fates[name.startsWith('sick') ? 'sick' : 'acquire'](() => memory.acquire(name, ...rest)),
+    extend: (name, token, ttl) => memory.extend(name, token, ttl),
+    release(name, ...rest) {
+      if (name.startsWith('sick')) return fates.sick(async () => false);
+      releases.push(name);
+      return fates.release(() => memory.release(name, ...rest));
+    },
+  };
+});
+
+const namesLike = (name: string, length: number) =>
+  Array.from({ length }, (_, index) => `${name} ${index}`);
+
+async function fillLine(): Promise<void> {
+  const tries = namesLike('sick', 100).map((name) => assert.rejects(tryAcquire(store, name)));
+  await clock.passing(Promise.all(tries));
+  await clock.advance(1_000);
+}
+
+/** Aborts the tries before their answers, and waits for those. */
+async function abortTries(names: string[]): Promise<void> {
+  const abort = new AbortController();
+  const tries = names.map((name) =>
+    assert.rejects(tryAcquire(store, name, { signal: abort.signal })),
+  );
+  await clock.advance(5);
+  abort.abort();
+  await Promise.all(tries);
+  await clock.advance(10);
+}
+
+for (const [what, fate] of Object.entries({ hang, fail })) {
+  test(`an aborted try frees its lock at once while the releases ahead ${what}`, async () => {
+    fates.sick = fate;
+    await fillLine();
+    await abortTries(['x']);
+    assert.ok(await isFree(memory, 'x'));
+  });
+}
+
+test('at most 20 releases pass the line at a time', async () => {
+  await fillLine();
+  fates.release = hang;
+  await abortTries(namesLike('answered', 50));
+  assert.equal(releases.length, 20);
+});
+
+test('the release for a failed attempt does not pass the line', async () => {
+  await fillLine();
+  fates.acquire = fail;
+  await clock.passing(assert.rejects(tryAcquire(store, 'x')));
+  await clock.advance(100);
+  assert.deepEqual(releases, []);
+});
