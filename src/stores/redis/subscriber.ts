@@ -5,6 +5,7 @@
  * its store alone. If the queue is empty, the release is published on the channel of the lock, which wakes every
  * process that watches the lock.
  */
+import { clock } from '../../base/time/clock.js';
 import { within } from '../../base/time/time-limit.js';
 import { type Wake, Watchers } from '../shared/watchers.js';
 
@@ -46,6 +47,9 @@ function newSubscription(): Subscription {
   return { confirmed, settle };
 }
 
+/** The shortest time between two probes, and the time that the server has to answer one, in milliseconds. */
+const probeInterval = 1_000;
+
 export class RedisSubscriber {
   /** The channel on which scripts wake this store alone. */
   readonly mailbox: string;
@@ -61,6 +65,9 @@ export class RedisSubscriber {
   #connected = Promise.resolve();
   /** Whether the server has confirmed the subscription to the mailbox on this connection. */
   #hasMailbox = false;
+  /** The connection whose answer to a probe is overdue. */
+  #silent: SubscriberConnection | undefined;
+  #nextProbe = -Infinity;
 
   constructor(open: OpenSubscriber, mailbox: string, timeout: number) {
     this.#open = open;
@@ -82,7 +89,29 @@ export class RedisSubscriber {
   /** Whether this process watches `channel`, and its mailbox works. */
   isListening(channel: string): boolean {
     const isConnected = this.#hasMailbox && this.#connection?.isReady() !== false;
-    return isConnected && this.#watchers.has(channel);
+    return isConnected && this.#connection !== this.#silent && this.#watchers.has(channel);
+  }
+
+  /**
+   * Checks that the connection still answers. In a cluster, it may lead to a node that hangs while the lock's node works.
+   * Waiting callers then poll, until the connection answers or is replaced.
+   */
+  probe(): void {
+    const connection = this.#connection;
+    if (!connection || clock.monotonic() < this.#nextProbe) return;
+    this.#nextProbe = clock.monotonic() + probeInterval;
+    const onOverdue = () => {
+      if (connection !== this.#connection) return;
+      this.#silent = connection;
+      for (const channel of this.#subscriptions.keys()) this.#watchers.wake(channel);
+    };
+    const timer = clock.setTimer(onOverdue, probeInterval, 'idle');
+    const onAnswer = () => {
+      clock.clearTimer(timer);
+      if (connection === this.#silent) this.#silent = undefined;
+    };
+    // Leaving a channel that was never subscribed changes nothing, and needs no further permission.
+    connection.unsubscribe(`${this.mailbox}?`).then(onAnswer, onAnswer);
   }
 
   /**

@@ -1,12 +1,13 @@
 /** How a RedisSubscriber replaces its connection, without a server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { useClock } from '../../../../src/base/time/clock.js';
 import {
   RedisSubscriber,
   type SubscriberConnection,
   type SubscriberEvents,
 } from '../../../../src/stores/redis/subscriber.js';
-import { settled } from '../../../support/fake-clock.js';
+import { FakeClock, settled } from '../../../support/fake-clock.js';
 
 /**
  * Each connection that is opened takes the next of `connects` to connect, and logs its subscriptions. `methods` replaces
@@ -175,4 +176,26 @@ test('a connection that is closed while it connects subscribes to nothing', asyn
   finish();
   await settled();
   assert.deepEqual(subscribed, [[]]);
+});
+
+test('while a probe is overdue, the store does not count on its wake-ups, and asks at once', async (t) => {
+  const clock = new FakeClock();
+  clock.install();
+  t.after(() => useClock());
+  const answers: (() => void)[] = [];
+  const unsubscribe = () => new Promise<void>((resolve) => answers.push(resolve));
+  const { subscriber } = subscriberWith([], 1_000, { unsubscribe });
+  let wakes = 0;
+  await using _watch = await subscriber.watch('a', () => wakes++);
+  subscriber.probe();
+  subscriber.probe();
+  assert.equal(answers.length, 1, 'one probe a second');
+  wakes = 0;
+  await clock.advance(999);
+  assert.deepEqual([subscriber.isListening('a'), wakes], [true, 0]);
+  await clock.advance(1);
+  assert.deepEqual([subscriber.isListening('a'), wakes], [false, 1]);
+  answers[0]?.();
+  await settled();
+  assert.equal(subscriber.isListening('a'), true);
 });
