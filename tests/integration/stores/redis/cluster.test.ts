@@ -5,6 +5,7 @@ import { after, describe, test } from 'node:test';
 import { GlideClusterClient } from '@valkey/valkey-glide';
 import { type LockStore, settled, tryAcquire } from 'dlock-js';
 import { IoredisStore } from 'dlock-js/ioredis';
+import { openStore } from 'dlock-js/open';
 import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
 import { Cluster, Redis } from 'ioredis';
@@ -309,6 +310,30 @@ describe('cluster', () => {
       );
       await move.end();
       assert.ok(await attempt);
+    });
+  }
+
+  const opened: Open = async () => {
+    const store = await openStore(servers.url.replace(':', '+cluster:'));
+    return { store, close: () => store.close() };
+  };
+  for (const [name, open] of Object.entries({
+    'node-redis': nodeRedis,
+    ioredis,
+    openStore: opened,
+  })) {
+    test(`${name}: if the move of a slot stalls, the error names that`, async (t) => {
+      const { store, close } = await open();
+      t.after(close);
+      const key = `stalled for ${name}`;
+      assert.ok((await store.acquire(key, thief, 600_000)).granted);
+      await using move = await moveSlotOf(`dlock:${key}`);
+      await assert.rejects(
+        tryAcquire(store, `{dlock:${key}}`),
+        /no answer.*TRYAGAIN.*slot is moving/,
+      );
+      await move.end();
+      await settled(store);
     });
   }
 
