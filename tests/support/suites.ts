@@ -44,10 +44,12 @@ const nightly = [
   // Rare clients and settings.
   'tests/integration/faults/application/opened.test.ts',
   'tests/integration/faults/application/other-clients.test.ts',
+  'tests/integration/faults/application/topologies.test.ts',
   'tests/integration/stores/mysql/failover.test.ts',
   'tests/integration/stores/postgres/failover.serial.test.ts',
   'tests/integration/stores/postgres/pglite.test.ts',
   'tests/integration/stores/redis/clients.test.ts',
+  'tests/integration/stores/redis/frozen-node.test.ts',
   'tests/integration/stores/shared/client-settings.test.ts',
   'tests/package/client-versions.test.ts',
   // Cases that other files run on a simpler server, or through the library instead of the command.
@@ -79,6 +81,7 @@ const longest = [
   'tests/integration/compatibility/rolling-update.test.ts',
   'tests/integration/faults/application/other-clients.test.ts',
   'tests/integration/faults/application/opened.test.ts',
+  'tests/integration/faults/application/topologies.test.ts',
   'tests/integration/cli/on-call.test.ts',
   'tests/integration/stores/shared/capacity.test.ts',
   'tests/integration/stores/shared/passwords.test.ts',

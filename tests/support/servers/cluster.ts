@@ -36,6 +36,14 @@ export async function startCluster(): Promise<RedisCluster> {
   return { nodes, url, stop, [Symbol.asyncDispose]: stop };
 }
 
+/** Returns the node that serves a key. All other nodes redirect the request. */
+export async function masterOf(nodes: readonly OwnServer[], key: string): Promise<OwnServer> {
+  const answers = await Promise.all(nodes.map(({ port }) => ask(port, `EXISTS "${key}"`, 30_000)));
+  const master = nodes.find((_, index) => answers[index]?.startsWith(':'));
+  if (!master) throw new Error(`No node serves ${key}: ${answers}`);
+  return master;
+}
+
 /** On a busy machine, a short timeout would replace a master for no reason. */
 function startNode(): Promise<OwnServer> {
   return startProcess(redis, ['--cluster-enabled', 'yes', '--cluster-node-timeout', '60000']);

@@ -2,14 +2,17 @@
  * A whole process comes through an outage, on every client: it does not crash, never hears "held", runs its jobs again,
  * and exits by itself. No other process takes its locks.
  */
+import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { schema } from 'dlock-js/postgres';
 import { Client as PgClient } from 'pg';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { type RunningStore, type StoreKind, stores } from '../../../support/every-store.js';
+import { masterOf } from '../../../support/servers/cluster.js';
 import { type Client, clients } from './clients.js';
 import { Network } from './network.js';
-import { Application } from './process.js';
+import { Application, allJobs, assertWaiterExits } from './process.js';
+import { topologies } from './topologies.js';
 
 /** After two failures of each job, requests have timed out, and the background releases have long pauses. */
 const untilFailing = (application: Application) => application.untilEachJobHas('failed', 2);
@@ -50,11 +53,13 @@ async function createTables({ url }: RunningStore): Promise<void> {
 
 export function testClients(group: Client['group']): void {
   for (const [name, client] of Object.entries(clients)) {
-    if (client.group === group) testClient(name, stores[client.server]);
+    if (client.group === group) testClient(name, client);
   }
 }
 
-function testClient(name: string, { skip = false, start }: StoreKind): void {
+function testClient(name: string, { server, group }: Client): void {
+  const kinds = { ...stores, ...topologies };
+  const { skip = false, start }: Pick<StoreKind, 'skip' | 'start'> = kinds[server];
   describe(name, { skip, concurrency: true }, () => {
     let running: RunningStore;
     before(async () => {
@@ -84,5 +89,42 @@ function testClient(name: string, { skip = false, start }: StoreKind): void {
         await application.shutDown();
       });
     }
+
+    if (group === 'topologies') testSilenceAsWaitBegins(name, () => running);
+    if (server === 'cluster') testFrozenMaster(name, () => running);
+  });
+}
+
+/** A wait opens further connections, to be woken. */
+function testSilenceAsWaitBegins(name: string, running: () => RunningStore): void {
+  const silent = { 'the first server': [0, 1], 'the second server': [1, 2], 'any server': [0] };
+  for (const [which, range] of Object.entries(silent)) {
+    test(`new connections to ${which} get no answer as a wait begins: the process exits`, async () => {
+      await using network = new Network();
+      const ports = running().servers.map(({ port }) => port);
+      await assertWaiterExits(name, await network.listen(running()), () =>
+        network.freezeNewConnections(ports.slice(...range)),
+      );
+    });
+  }
+}
+
+function testFrozenMaster(name: string, running: () => RunningStore): void {
+  test('one master is frozen for good: the jobs on the others go on, and the process exits', async () => {
+    const { servers } = running();
+    // With this id, the locks are on more than one master.
+    const id = 'frozen';
+    const masters = await Promise.all(
+      allJobs.map((job) => masterOf(servers, `dlock:${id} ${job}`)),
+    );
+    const spared = allJobs.filter((job) => masters[job] !== masters[0]);
+    assert.ok(spared.length > 0);
+    await using network = new Network();
+    using application = new Application(name, await network.listen(running()), id);
+    await application.untilEachJobHas('ran');
+    network.freezeServer(Number(masters[0]?.port));
+    await application.untilEachJobHas('failed', 2, [0]);
+    await application.untilEachJobHas('ran', 20, spared);
+    await application.shutDown();
   });
 }

@@ -1,6 +1,7 @@
 /** The table of `cases.ts`: each client library, and each store of `openStore`. Each is imported only in the process that uses it. */
 import type { LockStore } from 'dlock-js';
 import { EtcdStore } from 'dlock-js/etcd';
+import { IoredisStore } from 'dlock-js/ioredis';
 import { MongoStore } from 'dlock-js/mongodb';
 import { MysqlStore } from 'dlock-js/mysql';
 import { openStore } from 'dlock-js/open';
@@ -10,14 +11,15 @@ import { RedisStore } from 'dlock-js/redis';
 import { GlideStore } from 'dlock-js/valkey-glide';
 import { connected, type OpeningClient, clients as plain } from '../../../support/clients.js';
 import type { stores } from '../../../support/every-store.js';
+import type { topologies } from './topologies.js';
 
 /** The store, and how the application ends its client. */
 type Opened = [store: LockStore, end: () => unknown];
 
 export interface Client {
-  readonly server: Exclude<keyof typeof stores, 'file'>;
+  readonly server: Exclude<keyof typeof stores, 'file'> | keyof typeof topologies;
   /** Which file tests it. Only `usual` runs for each pull request, and the others at night. */
-  readonly group: 'usual' | 'other' | 'opened';
+  readonly group: 'usual' | 'other' | 'opened' | 'topologies';
   open(url: string): Promise<Opened>;
 }
 
@@ -39,6 +41,51 @@ async function opened(url: string): Promise<Opened> {
   const store = await openStore(url, options);
   return [store, () => store.close()];
 }
+
+const nodesIn = (url: string) =>
+  [...url.matchAll(/([\d.]+):(\d+)/g)].map(([, host = '', port]) => ({ host, port: Number(port) }));
+
+const importRedis = {
+  6: () => import('redis'),
+  5: () => import('redis5') as never as Promise<typeof import('redis')>,
+  4: () => import('redis4') as never as Promise<typeof import('redis')>,
+};
+
+const overCluster = (version: 4 | 5 | 6) => async (url: string) => {
+  const { createCluster } = await importRedis[version]();
+  const client = createCluster({ rootNodes: nodesIn(url).map((socket) => ({ socket })) });
+  await client.on('error', ignore).connect();
+  const end = () => (version === 4 ? client.disconnect() : client.destroy());
+  return [new RedisStore(client, options), end] satisfies Opened;
+};
+
+const overSentinel = (version: 5 | 6) => async (url: string) => {
+  const { createSentinel } = await importRedis[version]();
+  const reconnectStrategy = (): number | false => client.isOpen && 500;
+  const client = createSentinel({
+    name: 'main',
+    sentinelRootNodes: nodesIn(url),
+    reserveClient: true,
+    nodeClientOptions: { socket: { reconnectStrategy } },
+  });
+  await client.on('error', ignore).connect();
+  return [new RedisStore(client, options), () => client.destroy()] satisfies Opened;
+};
+
+async function overIoredisGroup(url: string): Promise<Opened> {
+  const { Cluster, Redis } = await import('ioredis');
+  const client = url.includes('+cluster')
+    ? new Cluster(nodesIn(url), { slotsRefreshTimeout: 30_000 })
+    : new Redis({ name: 'main', sentinels: nodesIn(url), failoverDetector: true });
+  client.on('error', ignore);
+  return [new IoredisStore(client, options), () => client.disconnect()];
+}
+
+const onTopology = (server: keyof typeof topologies, open: Client['open']): Client => ({
+  server,
+  group: 'topologies',
+  open,
+});
 
 export const clients: Record<string, Client> = {
   'node-redis 6': { server: 'redis', group: 'usual', open: over('node-redis 6') },
@@ -156,6 +203,15 @@ export const clients: Record<string, Client> = {
       return [store, () => Promise.all(members.map(([, end]) => end()))];
     },
   },
+  'a sentinel of node-redis 6': onTopology('sentinel', overSentinel(6)),
+  'a sentinel of node-redis 5': onTopology('sentinel', overSentinel(5)),
+  'ioredis with Sentinel': onTopology('sentinel', overIoredisGroup),
+  'openStore with Sentinel': onTopology('sentinel', opened),
+  'a cluster of node-redis 6': onTopology('cluster', overCluster(6)),
+  'a cluster of node-redis 5': onTopology('cluster', overCluster(5)),
+  'a cluster of node-redis 4': onTopology('cluster', overCluster(4)),
+  'a cluster of ioredis': onTopology('cluster', overIoredisGroup),
+  'openStore on a cluster': onTopology('cluster', opened),
   ...Object.fromEntries(
     (
       ['redis', 'memcache', 'postgres', 'mysql', 'mongodb', 'dynamodb', 'etcd', 'quorum'] as const

@@ -1,11 +1,11 @@
-/** Starts `worker.ts` in a process of its own, and judges what it reports. */
+/** Starts `worker.ts` or `waiter.ts` in a process of its own, and judges what it reports. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { eventually } from '../../../../src/testing/fixture.js';
-import { forkWorker } from '../../../support/workers.js';
+import { ended, forkWorker, nextMessage } from '../../../support/workers.js';
 import type { Report } from './worker.js';
 
-const jobs = 8;
+export const allJobs = [0, 1, 2, 3, 4, 5, 6, 7];
 /** In milliseconds. It is far shorter than the ttl, so a lock or a timer that only expires fails the test. */
 const limit = 90_000;
 
@@ -16,9 +16,10 @@ export class Application implements Disposable {
   #stderr = '';
   #held = 0;
 
-  constructor(client: string, url: string) {
+  /** @param id begins the name of each job's lock. */
+  constructor(client: string, url: string, id: string = randomUUID()) {
     const file = new URL('worker.ts', import.meta.url);
-    this.#process = forkWorker(file, [client, url, randomUUID(), `${jobs}`], {
+    this.#process = forkWorker(file, [client, url, id, `${allJobs.length}`], {
       execArgv: ['--no-warnings'],
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });
@@ -29,15 +30,15 @@ export class Application implements Disposable {
     });
   }
 
-  async untilEachJobHas(outcome: Report['outcome'], times = 1): Promise<void> {
+  async untilEachJobHas(outcome: Report['outcome'], times = 1, jobs = allJobs): Promise<void> {
     this.#reports = [];
-    const hasEnough = (_: unknown, job: number) =>
+    const hasEnough = (job: number) =>
       this.#reports.filter((each) => each.job === job && each.outcome === outcome).length >= times;
     await eventually(
       `each job has the outcome "${outcome}"`,
       () => {
         assert.ok(!this.#hasExited, `the process has crashed: ${this.#stderr}`);
-        return Array.from({ length: jobs }).every(hasEnough);
+        return jobs.every(hasEnough);
       },
       limit,
     );
@@ -56,5 +57,20 @@ export class Application implements Disposable {
 
   [Symbol.dispose](): void {
     this.#process.kill('SIGKILL');
+  }
+}
+
+/** Calls `disturb` just before a process begins to wait for a lock, and asserts that the process exits afterwards. */
+export async function assertWaiterExits(client: string, url: string, disturb: () => void) {
+  const waiter = forkWorker(new URL('waiter.ts', import.meta.url), [client, url]);
+  try {
+    await nextMessage(waiter);
+    disturb();
+    waiter.send('wait');
+    const hasExited = () => (waiter.exitCode ?? waiter.signalCode) !== null;
+    await eventually('the process exits', hasExited, limit);
+    assert.equal(await ended(waiter), 0);
+  } finally {
+    waiter.kill('SIGKILL');
   }
 }
