@@ -2,7 +2,7 @@
  * Sends the releases of abandoned locks, a few at a time. In an outage every attempt fails, and each has a lock to give
  * back: all their releases together would fill the queue of the client, and burden a server in trouble.
  */
-import { clock } from '../base/time/clock.js';
+import { clock, idlePause } from '../base/time/clock.js';
 import { growingPauses } from '../base/time/pauses.js';
 import type { LockStore } from '../store.js';
 
@@ -44,16 +44,22 @@ class ReleaseLine {
     }
   }
 
-  passIfStuck(release: () => Promise<unknown>): void {
-    if (!this.#isStuck || this.#passing === mostInFlight) return;
+  async passIfStuck(release: () => Promise<unknown>, isNeeded: () => boolean): Promise<void> {
+    // The releases that have just been sent may hang, too.
+    while (isNeeded() && this.#isFull && !this.#isStuck) await idlePause(stuckAfter);
+    if (!isNeeded() || !this.#isStuck || this.#passing === mostInFlight) return;
     this.#passing += 1;
-    const end = () => (this.#passing -= 1);
-    release().then(end, end);
+    await release().catch(() => {});
+    this.#passing -= 1;
+  }
+
+  get #isFull(): boolean {
+    return this.#inFlight === mostInFlight;
   }
 
   get #isStuck(): boolean {
-    const isFull = this.#inFlight === mostInFlight;
-    return this.#isBackingOff || (isFull && clock.monotonic() > this.#lastSentAt + stuckAfter);
+    const isStill = clock.monotonic() >= this.#lastSentAt + stuckAfter;
+    return this.#isBackingOff || (this.#isFull && isStill);
   }
 
   get #isBackingOff(): boolean {
@@ -74,9 +80,13 @@ export function throttleRelease(store: LockStore, release: () => Promise<unknown
 }
 
 /**
- * Calls `release` at once if `throttleRelease` would reject it, or make it wait behind releases that get no answer. Only a
+ * Calls `release` if `throttleRelease` would reject it, or make it wait behind releases that get no answer. Only a
  * few releases pass at a time, since their server may have stopped answering, too.
  */
-export function passStuckReleases(store: LockStore, release: () => Promise<unknown>): void {
-  lines.get(store)?.passIfStuck(release);
+export function passStuckReleases(
+  store: LockStore,
+  release: () => Promise<unknown>,
+  isNeeded: () => boolean,
+): void {
+  void lines.get(store)?.passIfStuck(release, isNeeded);
 }

@@ -250,8 +250,12 @@ export class LockRequest implements Lock {
     };
     // The releases ahead may hang on another node of a cluster.
     void acquires.settled().then(() => {
-      if (this.#isServerAnswering)
-        passStuckReleases(this.store, () => this.releaseAbandoned('idle'));
+      if (!this.#isServerAnswering) return;
+      passStuckReleases(
+        this.store,
+        () => this.releaseAbandoned('idle'),
+        () => this.#isAbandoned,
+      );
     });
     await giveBack({ acquires, ttl, longestPause: timeout, release });
     this.#isAbandoned = false;

@@ -62,6 +62,17 @@ for (const [what, fate] of Object.entries({ hang, fail })) {
   });
 }
 
+test('an aborted try frees its lock within half a second, whenever the line has last moved', async () => {
+  await fillLine();
+  // This covers two rounds of releases that time out.
+  for (const name of namesLike('x', 120)) {
+    await abortTries([name]);
+    await clock.advance(85);
+  }
+  await clock.advance(400);
+  for (const name of namesLike('x', 120)) assert.ok(await isFree(memory, name), name);
+});
+
 test('at most 20 releases pass the line at a time', async () => {
   await fillLine();
   fates.release = hang;

@@ -91,8 +91,6 @@ for (const [client, { server, open }] of Object.entries(clients)) {
       let isGranted = false;
       store.acquire = async (...request) => {
         const answer = await acquire(...request);
-        // The line must have stood still for a moment.
-        await delay(300);
         abort.abort();
         isGranted = answer.granted;
         return answer;
