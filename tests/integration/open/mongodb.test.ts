@@ -5,7 +5,7 @@ import { acquire, locked, once } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { MongoClient } from 'mongodb';
 import { statusOf } from '../../support/command.js';
-import { passOn, passOnAfter, startProxy } from '../../support/proxy/proxy.js';
+import { passOn, startProxy } from '../../support/proxy/proxy.js';
 import { withoutMongodb as skip, startMongodb } from '../../support/servers/mongodb.js';
 import { type Runnable, startProcess } from '../../support/servers/processes.js';
 import { selfSigned } from '../../support/servers/tls.js';
@@ -29,12 +29,6 @@ test('a replica set', { skip }, async (t) => {
     assert.match(await attempt(tuned, { createTable: false }), ran);
     assert.deepEqual([sent.includes('@account@'), sent.includes('txnNumber')], [true, false]);
     assert.equal(await hasIndex(), false);
-  });
-
-  await t.test("the application's timeoutMS does not limit the locks", async () => {
-    await using slow = await startProxy(Number(server.members[0]?.port), passOnAfter(20));
-    const hasty = `${url.replace(`${proxy.port}`, `${slow.port}`)}&timeoutMS=5`;
-    assert.match(await attempt(hasty, { createTable: false }), ran);
   });
 
   await t.test('a server that starts late is used, and gets the index', async () => {

@@ -307,6 +307,7 @@ describe('a DATABASE_URL of a hosting provider works', () => {
     ['mysql://host/app?reconnect=true&sslaccept=strict', 'reconnect'],
     ['mysql://host/app?ssl={"rejectUnauthorized":true}', ''],
     ['redis://host/0?family=0', 'family'],
+    ['mongodb://host/app?timeoutMS=500&socketTimeoutMS=500', 'timeoutMS,socketTimeoutMS'],
     [
       'postgres://host?statement_timeout=5000&query_timeout=5000',
       'statement_timeout,query_timeout',
