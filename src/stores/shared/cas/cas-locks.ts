@@ -32,7 +32,8 @@ export interface LockSnapshot {
  */
 type ReadLock = (name: string, first?: AcquireRequest) => Promise<LockSnapshot>;
 
-type Apply<T> = (lock: QueuedLock, now: number, nextFence: () => number) => T;
+/** @param isFull whether the lock has no room for an owner's record. */
+type Apply<T> = (lock: QueuedLock, now: number, nextFence: () => number, isFull: boolean) => T;
 
 interface Operation {
   readonly apply: Apply<unknown>;
@@ -98,8 +99,8 @@ export class CasLocks {
   ): Promise<boolean> {
     checkRequest('extend', token, ttl);
     const record = ownerRecord(token, owner);
-    return this.#operate(name, (lock, now) =>
-      lock.extend(token, Math.ceil(ttl), now, record, keep),
+    return this.#operate(name, (lock, now, _, isFull) =>
+      lock.extend(token, Math.ceil(ttl), now, isFull ? undefined : record, keep),
     );
   }
 
@@ -146,7 +147,7 @@ export class CasLocks {
    * An operation never joins a batch whose read was sent before the call: its lease would count from a time that is too
    * early, and end in the store before it ends for the holder.
    */
-  async #send(name: string, operations: Operation[]): Promise<Operation[]> {
+  async #send(name: string, operations: Operation[], isFull = false): Promise<Operation[]> {
     const start = clock.monotonic();
     let batch = rejectLate(operations);
     const [first] = batch;
@@ -160,7 +161,7 @@ export class CasLocks {
         fence = fenceAfter(fence, now);
         return fence;
       };
-      const answers = batch.map(({ apply }) => apply(lock, now, nextFence));
+      const answers = batch.map(({ apply }) => apply(lock, now, nextFence, isFull));
       if (lock.isChanged && !(await found.swap(fence))) {
         for (const operation of batch) operation.conflicts += 1;
         const hasHolder = fence !== found.fence || batch.some(({ isUrgent }) => isUrgent);
@@ -174,25 +175,14 @@ export class CasLocks {
       }
       for (const [index, { resolve }] of batch.entries()) resolve(answers[index]);
     } catch (error) {
-      const spared = rejectFailed(batch, error);
-      if (spared.length > 0) return this.#send(name, spared);
+      // If the item may have become too large for DynamoDB, the renewals and releases are sent again by themselves.
+      const mayBeFull = !isFull && Object(error).name === 'ValidationException';
+      const isSpared = ({ isUrgent }: Operation) => mayBeFull && isUrgent;
+      for (const { reject } of batch.filter((each) => !isSpared(each))) reject(error);
+      return this.#send(name, batch.filter(isSpared), true);
     }
     return [];
   }
-}
-
-/**
- * Rejects the operations of a batch that has failed, and returns those to be sent again. If attempts may have made the
- * item too large for DynamoDB, the renewals and releases are sent again without them.
- */
-function rejectFailed(batch: Operation[], error: unknown): Operation[] {
-  const hasAttempts = batch.some(({ isUrgent }) => !isUrgent);
-  const mayBeTooLarge = hasAttempts && Object(error).name === 'ValidationException';
-  return batch.filter(({ isUrgent, reject }) => {
-    if (isUrgent && mayBeTooLarge) return true;
-    reject(error);
-    return false;
-  });
 }
 
 /** Rejects the operations whose callers have timed out, and returns the others. */

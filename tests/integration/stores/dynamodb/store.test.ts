@@ -66,8 +66,13 @@ describe('dynamodb', { concurrency: 4 }, () => {
     const tokenOf = (index: number) => `${index}`.padEnd(10_000, 'x');
     const read = (index: number) => store.acquireShared('full', tokenOf(index), 600_000, Infinity);
     await Promise.all(Array.from({ length: 40 }, (_, index) => read(index)));
+    // Then ever shorter tokens fill the rest.
+    for (let length = 8_192; length >= 16; length /= 2)
+      await store.acquireShared('full', 'y'.repeat(length), 600_000, Infinity).catch(() => {});
     const holders = {
       renewal: () => store.extend('full', tokenOf(0), 600_000),
+      'a renewal whose owner has no room': () =>
+        store.extend('full', tokenOf(0), 600_000, Infinity, { label: 'x'.repeat(200), since: 0 }),
       release: () => store.release('full', tokenOf(1)),
     };
     for (const [what, send] of Object.entries(holders)) {
