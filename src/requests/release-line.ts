@@ -5,6 +5,7 @@
 import { clock, idlePause } from '../base/time/clock.js';
 import { growingPauses } from '../base/time/pauses.js';
 import type { LockStore } from '../store.js';
+import { inBackground } from './background.js';
 
 /** How many releases of one store may be in flight. The others wait in line. */
 const mostInFlight = 20;
@@ -44,12 +45,13 @@ class ReleaseLine {
     }
   }
 
+  /** @param release never rejects. */
   async passIfStuck(release: () => Promise<unknown>, isNeeded: () => boolean): Promise<void> {
     // The releases that have just been sent may hang, too.
     while (isNeeded() && this.#isFull && !this.#isStuck) await idlePause(stuckAfter);
     if (!isNeeded() || !this.#isStuck || this.#passing === mostInFlight) return;
     this.#passing += 1;
-    await release().catch(() => {});
+    await release();
     this.#passing -= 1;
   }
 
@@ -88,5 +90,7 @@ export function passStuckReleases(
   release: () => Promise<unknown>,
   isNeeded: () => boolean,
 ): void {
-  void lines.get(store)?.passIfStuck(release, isNeeded);
+  const ignore = () => {};
+  const awaited = () => inBackground(store, release().then(ignore, ignore));
+  void lines.get(store)?.passIfStuck(awaited, isNeeded);
 }

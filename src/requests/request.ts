@@ -262,8 +262,9 @@ export class LockRequest implements Lock {
     deleteUnreleased(this);
   }
 
-  /** Whether the lock's server has answered each request in time, even if the caller had aborted by then. */
+  /** Whether the lock's server has answered all acquires, and no request has timed out. */
   get #isServerAnswering(): boolean {
+    // An abort sets `hasFailed`, too. It differs from a timeout in that the time limit has not yet ended.
     const wasOnlyAborted = !this.wasGranted && now() < this.sentAt + this.timeout;
     return this.acquires.isAnswered && (!this.hasFailed || wasOnlyAborted);
   }

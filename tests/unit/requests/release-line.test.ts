@@ -1,7 +1,7 @@
 /** The releases for a server that hangs do not hold up those for a server that answers, as in a cluster. */
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { type LockStore, tryAcquire } from '../../../src/index.js';
+import { type LockStore, settled, tryAcquire } from '../../../src/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { isFree } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';
@@ -78,6 +78,23 @@ test('at most 20 releases pass the line at a time', async () => {
   fates.release = hang;
   await abortTries(namesLike('answered', 50));
   assert.equal(releases.length, 20);
+});
+
+test('the release for an attempt that was answered too late does not pass the line', async () => {
+  await fillLine();
+  fates.acquire = replyAfter(5_500);
+  await clock.passing(assert.rejects(tryAcquire(store, 'x')));
+  await clock.advance(1_500);
+  assert.deepEqual(releases, []);
+});
+
+test('no release passes a line that moves', async () => {
+  fates.release = replyAfter(10);
+  await abortTries(namesLike('x', 200));
+  await clock.passing(settled(store));
+  // One release goes before the answer, and one after it.
+  for (const name of new Set(releases))
+    assert.ok(releases.filter((each) => each === name).length <= 2, name);
 });
 
 test('the release for a failed attempt does not pass the line', async () => {
