@@ -6,13 +6,11 @@ import { deadAfter } from '../shared/pool/connection.js';
 import type { Access } from '../shared/sql/connections.js';
 import { Stalls } from '../shared/sql/stalls.js';
 import { isAboutTable, isAnswer, isReadOnly } from './errors.js';
-import { type SendOnce, searchingForPrimary } from './primary-search.js';
+import { type Connection, PrimarySearch } from './primary-search.js';
 
 type Send<Client> = (connection: Client, sql: string, values: unknown[]) => Promise<unknown>;
 
-interface PooledConnection {
-  release(): unknown;
-  destroy(): void;
+interface PooledConnection extends Connection {
   /** Undocumented, and only in mysql2. */
   readonly connection?: {
     readonly stream?: { destroy(): unknown };
@@ -83,7 +81,7 @@ export function accessToPool<Client>(
   // Such a pool would fail the application's requests while its connections are set aside.
   const refusesWhenFull = () =>
     pool.pool?.config?.waitForConnections === false || Boolean(pool.pool?.config?.queueLimit);
-  const sendOnce: SendOnce = async (sql, values, setAside) => {
+  const sendOnce = async (sql: string, values: unknown[], setAside?: Connection[]) => {
     const connection = await pool.getConnection();
     let isInFlight = true;
     try {
@@ -101,8 +99,9 @@ export function accessToPool<Client>(
       throw error;
     }
   };
+  const search = new PrimarySearch({ getConnection: () => pool.getConnection(), idleConnections });
   return {
-    query: searchingForPrimary(sendOnce, idleConnections),
+    query: (sql, values) => search.send((setAside) => sendOnce(sql, values, setAside)),
     get connections() {
       return pool.totalConnections?.() ?? (pool.pool?.config?.connectionLimit || undefined);
     },

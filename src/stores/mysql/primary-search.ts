@@ -1,25 +1,30 @@
 /**
  * Searches a pool for the new primary. After a failover, all idle connections may lead to the old one, and a lease has too
  * few renewals to replace them one by one.
+ *
+ * The connections that refuse the statement are destroyed only once another one accepts it. Until then, the application
+ * may need them for reading, and the server may refuse new logins.
  */
 import { clock } from '../../base/time/clock.js';
-import type { Query } from '../../store.js';
 import { isReadOnly } from './errors.js';
 
-interface Connection {
+export interface Connection {
+  /** The server's id of the session. The pools wrap a connection anew each time that they lend it. */
+  readonly threadId?: number | null;
   release(): unknown;
   destroy(): void;
 }
 
+interface Pool {
+  getConnection(): Promise<Connection>;
+  idleConnections(): number | undefined;
+}
+
 /**
- * Sends a statement over a connection of the pool. If the server refuses it as read-only, the connection is either
- * destroyed, or added to `setAside`.
+ * Sends the statement over a connection of the pool. If the server refuses it as read-only, the connection is added to
+ * `setAside`. It is destroyed instead if there is no such list, or if the pool cannot spare it.
  */
-export type SendOnce = (
-  sql: string,
-  values: unknown[],
-  setAside?: Connection[],
-) => Promise<unknown>;
+type Send = (setAside?: Connection[]) => Promise<unknown>;
 
 /** The shortest time between two searches, in milliseconds. */
 const searchPause = 1_000;
@@ -27,48 +32,64 @@ const searchPause = 1_000;
 /** If one try of a search takes this many milliseconds, the application gets the refused connections back. */
 const longestTry = 250;
 
-/** Repeats a statement that the server has refused as read-only: on each idle connection, and then on a new one. */
-export function searchingForPrimary(
-  sendOnce: SendOnce,
-  idleConnections: () => number | undefined,
-): Query {
-  let searchAt = -Infinity;
-  return async (sql, values) => {
-    try {
-      return await sendOnce(sql, values);
-    } catch (error) {
-      const idle = idleConnections();
-      if (!isReadOnly(error) || idle === undefined || clock.monotonic() < searchAt) throw error;
-      searchAt = clock.monotonic() + searchPause;
-      return search((setAside) => sendOnce(sql, values, setAside), idle + 1);
-    }
-  };
-}
+export class PrimarySearch {
+  readonly #pool: Pool;
+  #nextSearch = -Infinity;
+  /** The ids of the refused connections that the last search has given back. */
+  #givenBack: unknown[] = [];
 
-/**
- * Destroys the refused connections only if another one accepts the statement. Otherwise the application may still need
- * them for reading, and the server may refuse new logins.
- */
-async function search(
-  send: (setAside: Connection[]) => Promise<unknown>,
-  mostTries: number,
-): Promise<unknown> {
-  const refused: Connection[] = [];
-  const giveBack = () => {
-    for (const connection of refused.splice(0)) connection.release();
-  };
-  for (let tries = 1; ; tries++) {
-    const timer = clock.setTimer(giveBack, longestTry, 'idle');
+  constructor(pool: Pool) {
+    this.#pool = pool;
+  }
+
+  /** Repeats a statement that the server refuses as read-only: on each idle connection, and then on a new one. */
+  async send(send: Send): Promise<unknown> {
     try {
-      const answer = await send(refused);
-      for (const connection of refused.splice(0)) connection.destroy();
-      return answer;
+      return await send();
     } catch (error) {
-      if (isReadOnly(error) && tries < mostTries) continue;
-      giveBack();
-      throw error;
-    } finally {
-      clock.clearTimer(timer);
+      const idle = this.#pool.idleConnections();
+      const isDue = idle !== undefined && clock.monotonic() >= this.#nextSearch;
+      if (!isReadOnly(error) || !isDue) throw error;
+      this.#nextSearch = clock.monotonic() + searchPause;
+      return this.#search(send, idle + 1);
     }
+  }
+
+  async #search(send: Send, mostTries: number): Promise<unknown> {
+    const givenBackBefore = this.#givenBack.splice(0);
+    const refused: Connection[] = [];
+    const giveBack = () => {
+      for (const connection of refused.splice(0)) {
+        this.#givenBack.push(connection.threadId);
+        connection.release();
+      }
+    };
+    for (let tries = 1; ; tries++) {
+      const timer = clock.setTimer(giveBack, longestTry, 'idle');
+      try {
+        const answer = await send(refused);
+        for (const connection of refused.splice(0)) connection.destroy();
+        this.#destroyIdle([...givenBackBefore, ...this.#givenBack.splice(0)]);
+        return answer;
+      } catch (error) {
+        if (isReadOnly(error) && tries < mostTries) continue;
+        giveBack();
+        throw error;
+      } finally {
+        clock.clearTimer(timer);
+      }
+    }
+  }
+
+  /** Borrows each idle connection for a moment, and destroys those with these ids. */
+  #destroyIdle(ids: unknown[]): void {
+    if (ids.length === 0) return;
+    const sort = (each: Connection) =>
+      ids.includes(each.threadId) ? each.destroy() : each.release();
+    for (let left = this.#pool.idleConnections() ?? 0; left > 0; left--)
+      this.#pool
+        .getConnection()
+        .then(sort)
+        .catch(() => {});
   }
 }

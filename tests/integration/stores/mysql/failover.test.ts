@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import { after, before, describe, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { acquire, StoreError, settled, tryAcquire } from 'dlock-js';
 import { MysqlStore, schema } from 'dlock-js/mysql';
 import knex from 'knex';
 import * as mariadb from 'mariadb';
 import * as mysql2 from 'mysql2/promise';
 import { eventually } from '../../../../src/testing/fixture.js';
-import { startProxy } from '../../../support/proxy/proxy.js';
+import { passOn, startProxy } from '../../../support/proxy/proxy.js';
 import { startMysql } from '../../../support/servers.js';
 import { assertComesBack, assertRecovers, startEndpoint } from '../shared/vanishing.js';
 
@@ -146,7 +147,37 @@ describe('mysql: a failover', { concurrency: true }, () => {
       await settled(store);
       await demote(full.pool);
       const before = await sessionIds(full.pool);
-      await lease.extend();
+      // If the process pauses during a search, that renewal fails, and the next search finishes the work.
+      await eventually('a renewal succeeds', () =>
+        lease.extend().then(
+          () => true,
+          () => false,
+        ),
+      );
+      assert.deepEqual(await remaining(before, full.pool), []);
+    });
+
+    test(`${name}: the whole pool reaches the new primary, even if a login is slow`, async () => {
+      let isSlow = false;
+      await using proxy = await startProxy(ports()[1], (link) =>
+        isSlow ? void setTimeout(passOn, 400, link) : passOn(link),
+      );
+      await using full = await openFull(proxy.port);
+      const store = new MysqlStore(full.pool, { timeout: '1m' });
+      await demote(full.pool);
+      const before = await sessionIds(full.pool);
+      isSlow = true;
+      const extend = () =>
+        store.extend(name, 'ours', 1_000).then(
+          () => true,
+          () => false,
+        );
+      // mariadb lends the old connections to the first search again, which therefore fails. Searches are a second apart.
+      if (!(await extend())) {
+        await delay(1_000);
+        assert.ok(await extend());
+      }
+      isSlow = false;
       assert.deepEqual(await remaining(before, full.pool), []);
     });
 
@@ -249,6 +280,28 @@ describe('mysql: a failover', { concurrency: true }, () => {
       for (const connection of taken) await connection.release();
     });
   }
+
+  test('mysql2: a pool that refuses to queue has room for the application during a search', async (t) => {
+    const pool = mysql2.createPool({ ...address(ports()[2]), waitForConnections: false });
+    t.after(() => pool.end());
+    await Promise.all([pool.query('DO 0'), pool.query('DO 0')]);
+    let [inUse, most] = [0, 0];
+    const getConnection = pool.getConnection.bind(pool);
+    t.mock.method(pool, 'getConnection', async () => {
+      const connection = await getConnection();
+      most = Math.max(most, ++inUse);
+      for (const end of ['release', 'destroy'] as const) {
+        const original = connection[end].bind(connection);
+        connection[end] = () => {
+          inUse -= 1;
+          original();
+        };
+      }
+      return connection;
+    });
+    await assert.rejects(new MysqlStore(pool).extend('full', 'ours', 1_000), { errno: 1290 });
+    assert.equal(most, 1);
+  });
 
   test('mysql2: a connection to a server that has vanished does not keep the process alive', async () => {
     await using proxy = await startProxy(ports()[1]);

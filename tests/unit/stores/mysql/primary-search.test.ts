@@ -2,50 +2,69 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../../src/base/time/clock.js';
-import { searchingForPrimary } from '../../../../src/stores/mysql/primary-search.js';
+import { PrimarySearch } from '../../../../src/stores/mysql/primary-search.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
 import { cut } from '../../../support/scripted-store.js';
 
 const clock = useFakeClock();
 const readOnly = Object.assign(new Error('the server is read-only'), { errno: 1792 });
 
-/** The first request and the two idle connections are refused. `login` answers on the new connection. */
-function searchWith(login: () => Promise<unknown>) {
+/** A pool with the idle connections 1 and 2 to the old primary. `ends` tells what has become of them. */
+function poolOfTwo() {
   const ends: string[] = [];
-  const connection = {
-    release: () => ends.push('released'),
-    destroy: () => ends.push('destroyed'),
-  };
-  let tries = 0;
-  const query = searchingForPrimary(
-    async (_sql, _values, setAside) => {
-      if (++tries > 3) return login();
-      setAside?.push(connection);
-      throw readOnly;
+  const idle = [1, 2];
+  const lend = (threadId: number | undefined = idle.shift()) => ({
+    threadId: threadId ?? null,
+    release() {
+      ends.push(`${threadId} released`);
+      idle.push(Number(threadId));
     },
-    () => 2,
-  );
-  return { ends, answer: Promise.resolve(query('UPDATE', [])) };
+    destroy: () => ends.push(`${threadId} destroyed`),
+  });
+  const search = new PrimarySearch({
+    getConnection: async () => lend(),
+    idleConnections: () => idle.length,
+  });
+  /** The statement is refused at first, and on `refusals` idle connections. Then `login` answers. */
+  const send = (login: () => Promise<unknown>, refusals = 2) =>
+    search.send(async (setAside) => {
+      if (setAside?.length === refusals) return login();
+      setAside?.push(lend());
+      throw readOnly;
+    });
+  return { ends, idle, send };
 }
 
 test('refused connections are destroyed once another one accepts the statement', async () => {
-  const { ends, answer } = searchWith(() => pause(200).then(() => 'written'));
-  assert.equal(await clock.passing(answer), 'written');
-  assert.deepEqual(ends, ['destroyed', 'destroyed']);
+  const { ends, send } = poolOfTwo();
+  assert.equal(await clock.passing(send(() => pause(200).then(() => 'written'))), 'written');
+  assert.deepEqual(ends, ['1 destroyed', '2 destroyed']);
 });
 
 for (const error of [readOnly, cut]) {
   test(`refused connections go back to the pool if ${error.message}`, async () => {
-    const { ends, answer } = searchWith(() => Promise.reject(error));
-    await assert.rejects(answer, error);
-    assert.deepEqual(ends, ['released', 'released']);
+    const { ends, send } = poolOfTwo();
+    await assert.rejects(
+      send(() => Promise.reject(error)),
+      error,
+    );
+    assert.deepEqual(ends, ['1 released', '2 released']);
   });
 }
 
-test('refused connections go back to the pool while a login is slow, and are then left alone', async () => {
-  const { ends, answer } = searchWith(() => pause(1_000));
+test('refused connections go back to the pool while a login is slow, and are destroyed after it', async () => {
+  const { ends, idle, send } = poolOfTwo();
+  const answer = send(() => pause(1_000).then(() => idle.push(3)));
   await clock.advance(250);
-  assert.deepEqual(ends, ['released', 'released']);
+  assert.deepEqual(ends.splice(0), ['1 released', '2 released']);
   await clock.passing(answer);
-  assert.deepEqual(ends, ['released', 'released']);
+  assert.deepEqual(ends, ['1 destroyed', '2 destroyed', '3 released']);
+});
+
+test('a search that succeeds also destroys the connections that the last one gave back', async () => {
+  const { ends, send } = poolOfTwo();
+  await assert.rejects(send(() => Promise.reject(readOnly)));
+  await clock.advance(1_000);
+  await clock.passing(send(async () => 'written', 0));
+  assert.deepEqual(ends.slice(2), ['1 destroyed', '2 destroyed']);
 });
