@@ -76,14 +76,20 @@ function subscriberAtMaster<Group extends Client>(
   let connection: SubscriberConnection | undefined;
   let isClosed = false;
   const stops = [onReady(client, events.clientReconnected)];
+  const isOpen = () => client.isOpen !== false;
+  // If the application has closed the whole client, the connection stays until that client is ready again. A cluster
+  // shows that it is closed before it closes its masters, and a sentinel just after.
+  const onMasterEnd = () => {
+    if (isOpen()) queueMicrotask(() => isOpen() && events.clientReconnected());
+  };
   return {
     async connect() {
       // If the client has just closed a master, it must first finish replacing it.
       await Promise.resolve();
-      if (client.isOpen === false) throw new Error('the client is closed');
+      if (!isOpen()) throw new Error('the client is closed');
       const master = await masterOf(client);
       if (isClosed) return;
-      stops.push(onEnd(master, events.clientReconnected));
+      stops.push(onEnd(master, onMasterEnd));
       connection = subscriberLike(master, events);
       await connection.connect();
     },

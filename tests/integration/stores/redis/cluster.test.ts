@@ -187,6 +187,18 @@ describe('cluster', () => {
     }
   });
 
+  test('a store still listens after the application has reconnected its client', async (t) => {
+    const { store, client, close } = await nodeRedis();
+    t.after(close);
+    const readyAtWake = new Set<boolean>();
+    await using _watch = await store.watch('reopened', () => readyAtWake.add(client.isReady));
+    readyAtWake.clear();
+    client.destroy();
+    await client.connect();
+    assert.ok(!readyAtWake.has(false), 'a caller was woken before the client could serve it');
+    await assertWakes(store, store, 'reopened');
+  });
+
   test('a keyPrefix without a hash tag is an error with advice, and leaves no lock', async (t) => {
     const plain = await nodeRedis(createCluster, { keyPrefix: 'tenant:' });
     const tagged = await nodeRedis(createCluster, { keyPrefix: '{tenant}:' });

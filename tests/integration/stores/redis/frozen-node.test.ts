@@ -69,6 +69,7 @@ for (const [client, { server, open }] of Object.entries(clients)) {
         await untilTurns(3);
         await using _frozen = await frozen(node);
         await untilTurns(20);
+        assert.ok(Number(turns.get(rival.store)) < 80, `a rival has had ${turns.get(rival.store)}`);
       } finally {
         stop.abort();
         await Promise.all(loops);
