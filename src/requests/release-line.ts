@@ -22,6 +22,8 @@ class ReleaseLine {
   #lastSentAt = -Infinity;
   /** How many of the releases that have passed the line are in flight. */
   #passing = 0;
+  /** Shared by all releases that may have to pass, so that they need only one timer. */
+  #watching: Promise<void> | undefined;
 
   async send(release: () => Promise<unknown>): Promise<void> {
     if (this.#inFlight < mostInFlight) this.#inFlight += 1;
@@ -48,11 +50,20 @@ class ReleaseLine {
   /** @param release never rejects. */
   async passIfStuck(release: () => Promise<unknown>, isNeeded: () => boolean): Promise<void> {
     // The releases that have just been sent may hang, too.
-    while (isNeeded() && this.#isFull && !this.#isStuck) await idlePause(stuckAfter);
+    if (this.#isFull && !this.#isStuck) {
+      this.#watching ??= this.#untilStuckOrShorter();
+      await this.#watching;
+    }
     if (!isNeeded() || !this.#isStuck || this.#passing === mostInFlight) return;
     this.#passing += 1;
     await release();
     this.#passing -= 1;
+  }
+
+  async #untilStuckOrShorter(): Promise<void> {
+    do await idlePause(stuckAfter);
+    while (this.#isFull && !this.#isStuck);
+    this.#watching = undefined;
   }
 
   get #isFull(): boolean {
