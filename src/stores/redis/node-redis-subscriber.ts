@@ -77,7 +77,7 @@ function subscriberAtMaster<Group extends Client>(
   let isClosed = false;
   const stops = [onReady(client, events.clientReconnected)];
   const isOpen = () => client.isOpen !== false;
-  // If the application has closed the whole client, the connection stays until that client is ready again. A cluster
+  // If the application has closed the whole client, a new connection would fail, so the present one stays. A cluster
   // shows that it is closed before it closes its masters, and a sentinel just after.
   const onMasterEnd = () => {
     if (isOpen()) queueMicrotask(() => isOpen() && events.clientReconnected());
