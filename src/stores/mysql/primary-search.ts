@@ -9,8 +9,10 @@ import { clock } from '../../base/time/clock.js';
 import { isReadOnly } from './errors.js';
 
 export interface Connection {
-  /** The server's id of the session. The pools wrap a connection anew each time that they lend it. */
-  readonly threadId?: number | null;
+  /** Only in mysql2. */
+  readonly connection?: object;
+  /** Only in mariadb. */
+  readonly info?: object | null;
   release(): unknown;
   destroy(): void;
 }
@@ -32,11 +34,14 @@ const searchPause = 1_000;
 /** If one try of a search takes this many milliseconds, the application gets the refused connections back. */
 const longestTry = 250;
 
+/** The pools wrap a connection anew each time that they lend it. Its `threadId` may repeat on another server. */
+const identityOf = (lent: Connection): object => lent.connection ?? lent.info ?? lent;
+
 export class PrimarySearch {
   readonly #pool: Pool;
   #nextSearch = -Infinity;
-  /** The ids of the refused connections that the last search has given back. */
-  #givenBack: unknown[] = [];
+  /** The identities of the refused connections that the last search has given back. */
+  #givenBack: object[] = [];
 
   constructor(pool: Pool) {
     this.#pool = pool;
@@ -60,7 +65,7 @@ export class PrimarySearch {
     const refused: Connection[] = [];
     const giveBack = () => {
       for (const connection of refused.splice(0)) {
-        this.#givenBack.push(connection.threadId);
+        this.#givenBack.push(identityOf(connection));
         connection.release();
       }
     };
@@ -81,11 +86,11 @@ export class PrimarySearch {
     }
   }
 
-  /** Borrows each idle connection for a moment, and destroys those with these ids. */
-  #destroyIdle(ids: unknown[]): void {
-    if (ids.length === 0) return;
+  /** Borrows each idle connection for a moment, and destroys the given ones. */
+  #destroyIdle(identities: object[]): void {
+    if (identities.length === 0) return;
     const sort = (each: Connection) =>
-      ids.includes(each.threadId) ? each.destroy() : each.release();
+      identities.includes(identityOf(each)) ? each.destroy() : each.release();
     for (let left = this.#pool.idleConnections() ?? 0; left > 0; left--)
       this.#pool
         .getConnection()

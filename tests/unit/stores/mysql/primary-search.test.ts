@@ -13,8 +13,9 @@ const readOnly = Object.assign(new Error('the server is read-only'), { errno: 17
 function poolOfTwo() {
   const ends: string[] = [];
   const idle = [1, 2];
+  const identities = [{}, {}, {}, {}];
   const lend = (threadId: number | undefined = idle.shift()) => ({
-    threadId: threadId ?? null,
+    info: identities[Number(threadId)] ?? null,
     release() {
       ends.push(`${threadId} released`);
       idle.push(Number(threadId));
