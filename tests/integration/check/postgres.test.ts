@@ -189,11 +189,13 @@ describe('the server', { concurrency: 4 }, () => {
   test('is one of two behind an address', async () => {
     await run(server.url, table);
     await using first = await startBalancer([server, server, other]);
-    await assertFinds(withPort(server.url, first), { 'several-servers': /did not find the table/ });
+    await assertUnsafe(withPort(server.url, first), {
+      'several-servers': /did not find the table/,
+    });
     await run(other.url, table);
     await using second = await startBalancer([server, server, other]);
     await using pool = openPool(withPort(server.url, second));
-    await assertFinds(new PostgresStore(pool), { 'several-servers': /got a lock/ });
+    await assertUnsafe(new PostgresStore(pool), { 'several-servers': /got a lock/ });
   });
 });
 
