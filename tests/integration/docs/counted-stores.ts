@@ -23,7 +23,7 @@ const protocols: Record<string, [Framing, RegExp?]> = {
   'mysql:': [mysql, /^.{3}[^\0]|^.{5}$|^.{5,7}(SET autocommit|SELECT 1$)/s],
   'mongodb:': [mongodb, /^.{26,44}(ismaster|hello|ping|aggregate|getMore|killCursors)\0/s],
   'dynamodb:': [http, /"S":"ping"/],
-  'etcd:': [http, /^POST \/v3\/(ping|watch) /],
+  'etcd:': [http, /^(GET \/version|POST \/v3\/watch) /],
   'memcache:': [memcached, /^version/],
 };
 
