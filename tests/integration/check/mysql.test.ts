@@ -7,6 +7,7 @@ import { openStore } from 'dlock-js/open';
 import { createPool as createMariadbPool } from 'mariadb';
 import { createConnection, createPool, type PoolOptions } from 'mysql2/promise';
 import { eventually } from '../../../src/testing/fixture.js';
+import { passOn, startProxy } from '../../support/proxy/proxy.js';
 import { startMysql } from '../../support/servers.js';
 import { assertFinds, type Expected, startBalancer, withPort } from './findings.js';
 
@@ -165,19 +166,29 @@ describe('the server', async () => {
     await assertFinds(otherUrl, { durability: /innodb_flush_log_at_trx_commit = 0/ });
   });
 
-  test('has become read-only, and the pool reaches the next primary', async () => {
-    const servers = [other];
-    await using balancer = await startBalancer(servers);
-    await using pool = poolAt(withPort(url.replace('root', 'app'), balancer));
-    await pool.query('DO 0');
-    await run(otherUrl, 'SET GLOBAL read_only = 1');
-    servers[0] = server;
-    await assertFinds(new MysqlStore(pool), {
-      ...oneConnection,
-      ...hiddenRole,
-      unsteady: /replica/,
+  for (const [when, readingsBefore, expected] of [
+    ['before the check', 0, {}],
+    ['during the check', 1, { unsteady: /replica/ }],
+  ] as const) {
+    test(`has become read-only, and the address moves to the next primary ${when}`, async () => {
+      const servers = [other];
+      await using balancer = await startBalancer(servers);
+      let readings = 0;
+      // Only the first statement of a reading has this text.
+      await using proxy = await startProxy(balancer.port, (link) => {
+        link.client.on('data', (bytes) => {
+          if (bytes.includes('UUID()') && readings++ === readingsBefore) servers[0] = server;
+        });
+        passOn(link);
+      });
+      await using pool = poolAt(withPort(url.replace('root', 'app'), proxy));
+      await pool.query('DO 0');
+      await run(otherUrl, 'SET GLOBAL read_only = 1');
+      const all = { ...oneConnection, ...hiddenRole, ...expected };
+      const { location } = await assertFinds(new MysqlStore(pool), all);
+      assert.equal(location, (await assertFinds(url, {})).location);
     });
-  });
+  }
 
   test('is read-only, and gets no write from a user who could write', async () => {
     await run(otherUrl, 'SET GLOBAL read_only = 1', 'DELETE FROM dlock_locks');
