@@ -2,6 +2,7 @@
  * Sends the releases of abandoned locks, a few at a time. In an outage every attempt fails, and each has a lock to give
  * back: all their releases together would fill the queue of the client, and burden a server in trouble.
  */
+import { Context, outsideCallers } from '../base/context.js';
 import { clock, idlePause } from '../base/time/clock.js';
 import { growingPauses } from '../base/time/pauses.js';
 import type { LockStore } from '../store.js';
@@ -22,8 +23,9 @@ class ReleaseLine {
   #lastSentAt = -Infinity;
   /** How many of the releases that have passed the line are in flight. */
   #passing = 0;
-  /** Shared by all releases that may have to pass, so that they need only one timer. */
-  #watching: Promise<void> | undefined;
+  /** The releases that pass if the full line gets stuck. They share one timer. */
+  readonly #readyToPass = new Set<() => void>();
+  #isWatching = false;
 
   async send(release: () => Promise<unknown>): Promise<void> {
     if (this.#inFlight < mostInFlight) this.#inFlight += 1;
@@ -48,22 +50,36 @@ class ReleaseLine {
   }
 
   /** @param release never rejects. */
-  async passIfStuck(release: () => Promise<unknown>, isNeeded: () => boolean): Promise<void> {
-    // The releases that have just been sent may hang, too.
-    if (this.#isFull && !this.#isStuck) {
-      this.#watching ??= this.#untilStuckOrShorter();
-      await this.#watching;
+  passIfStuck(release: () => Promise<unknown>): () => void {
+    const context = new Context('dlock.Release');
+    const pass = () => void context.runInAsyncScope(() => this.#pass(release));
+    if (!this.#isFullButMoving) pass();
+    else {
+      // The releases that have just been sent may hang, too.
+      this.#readyToPass.add(pass);
+      if (!this.#isWatching) outsideCallers(() => void this.#watch());
     }
-    if (!isNeeded() || !this.#isStuck || this.#passing === mostInFlight) return;
+    return () => this.#readyToPass.delete(pass);
+  }
+
+  async #pass(release: () => Promise<unknown>): Promise<void> {
+    if (!this.#isStuck || this.#passing === mostInFlight) return;
     this.#passing += 1;
     await release();
     this.#passing -= 1;
   }
 
-  async #untilStuckOrShorter(): Promise<void> {
+  async #watch(): Promise<void> {
+    this.#isWatching = true;
     do await idlePause(stuckAfter);
-    while (this.#isFull && !this.#isStuck);
-    this.#watching = undefined;
+    while (this.#isFullButMoving);
+    this.#isWatching = false;
+    for (const pass of this.#readyToPass) pass();
+    this.#readyToPass.clear();
+  }
+
+  get #isFullButMoving(): boolean {
+    return this.#isFull && !this.#isStuck;
   }
 
   get #isFull(): boolean {
@@ -95,13 +111,14 @@ export function throttleRelease(store: LockStore, release: () => Promise<unknown
 /**
  * Calls `release` if `throttleRelease` would reject it, or make it wait behind releases that get no answer. Only a
  * few releases pass at a time, since their server may have stopped answering, too.
+ *
+ * @returns a function that withdraws the release, if it has not been sent.
  */
 export function passStuckReleases(
   store: LockStore,
   release: () => Promise<unknown>,
-  isNeeded: () => boolean,
-): void {
+): (() => void) | undefined {
   const ignore = () => {};
   const awaited = () => inBackground(store, release().then(ignore, ignore));
-  void lines.get(store)?.passIfStuck(awaited, isNeeded);
+  return lines.get(store)?.passIfStuck(awaited);
 }

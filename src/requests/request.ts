@@ -249,15 +249,13 @@ export class LockRequest implements Lock {
       return answer;
     };
     // The releases ahead may hang on another node of a cluster.
+    let withdraw: (() => void) | undefined;
     void acquires.settled().then(() => {
-      if (!this.#isServerAnswering) return;
-      passStuckReleases(
-        this.store,
-        () => this.releaseAbandoned('idle'),
-        () => this.#isAbandoned,
-      );
+      if (this.#isServerAnswering)
+        withdraw = passStuckReleases(this.store, () => this.releaseAbandoned('idle'));
     });
     await giveBack({ acquires, ttl, longestPause: timeout, release });
+    withdraw?.();
     this.#isAbandoned = false;
     deleteUnreleased(this);
   }

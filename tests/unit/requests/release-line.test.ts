@@ -1,11 +1,13 @@
 /** The releases for a server that hangs do not hold up those for a server that answers, as in a cluster. */
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { beforeEach, test } from 'node:test';
 import { type LockStore, settled, tryAcquire } from '../../../src/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { isFree } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';
 import { type Fate, fail, hang, pass, replyAfter } from '../../support/fates.js';
+import { collectGarbage } from '../../support/gc.js';
 
 const clock = useFakeClock();
 let memory: MemoryStore;
@@ -95,6 +97,24 @@ test('no release passes a line that moves', async () => {
   // One release goes before the answer, and one after it.
   for (const name of new Set(releases))
     assert.ok(releases.filter((each) => each === name).length <= 2, name);
+});
+
+test('a line that stays full does not keep the requests that it has released', async (t) => {
+  const context = new AsyncLocalStorage<object>();
+  t.after(() => context.disable());
+  const values: WeakRef<object>[] = [];
+  const abortTry = (name: string) => {
+    const value = {};
+    values.push(new WeakRef(value));
+    return context.run(value, () => abortTries([name]));
+  };
+  fates.release = replyAfter(200);
+  // Each try needs two releases, and the line sends only 1.5 in the time of a try.
+  for (const name of namesLike('x', 400)) await abortTry(name);
+  collectGarbage();
+  const kept = values.slice(50, 100).filter((each) => each.deref());
+  assert.equal(kept.length, 0);
+  await clock.passing(settled(store));
 });
 
 test('the release for a failed attempt does not pass the line', async () => {
