@@ -60,9 +60,10 @@ const entry = `
 /** Compiles the core once. The returned function makes a copy of it. */
 export async function compileCore(
   mutant?: Mutant,
+  checkout = root,
 ): Promise<(environment: Environment) => CoreCopy> {
   const { outputFiles } = await build({
-    stdin: { contents: entry, resolveDir: root, loader: 'ts' },
+    stdin: { contents: entry, resolveDir: checkout, loader: 'ts' },
     bundle: true,
     external: ['croner'],
     write: false,

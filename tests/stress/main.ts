@@ -5,6 +5,7 @@ const runs: Record<string, string> = {
   simulation: '../simulation/main.ts',
   search: '../simulation/search/main.ts',
   mutants: '../simulation/mutants.ts',
+  traces: '../simulation/traces.ts',
   chaos: 'chaos/main.ts',
   soak: 'chaos/soak.ts',
   failover: 'chaos/failover.ts',

@@ -91,7 +91,8 @@ export async function buildReleasedCommand(cli: string): Promise<string | undefi
   return outfile;
 }
 
-async function sourcesOf(commit: string): Promise<string | undefined> {
+/** Unpacks the sources of a commit into a temporary directory. Undefined if the git history does not contain it. */
+export async function sourcesOf(commit: string): Promise<string | undefined> {
   const found = await execa('git', ['cat-file', '-e', `${commit}^{commit}`], {
     cwd: root,
     reject: false,
