@@ -86,8 +86,7 @@ async function send(
     if (!isAnswered || place) request.giveBack();
     return answer;
   } catch (error) {
-    if ((request.isSent && !request.isRefused) || (place && error !== withdrawn))
-      request.giveBack();
+    if (request.needsRelease || (place && error !== withdrawn)) request.giveBack();
     if (signal?.aborted) publishAbandoned(request.name, options, start, 'abort');
     throw error;
   }

@@ -199,7 +199,7 @@ export class LeaseState implements LocalLease {
       this.onLost?.();
     });
     // The store may keep the lock for longer, if it rounded the ttl up or carried out the last extension late.
-    if (isHeldTooLong) this.request.giveBack(left);
+    if (isHeldTooLong) this.request.giveBack({ after: left });
     if (this.partner && this.partner.#phase === 'held') this.partner.lose(loss);
   }
 

@@ -4,19 +4,18 @@
  */
 import { onAbort } from '../base/abort.js';
 import type { Operation, StoreError } from '../base/errors/errors.js';
-import { giveBack } from '../base/give-back.js';
 import { extendKeeping, type Keep } from '../base/keep.js';
 import { PendingExtensions, PendingRequests } from '../base/pending.js';
-import { clock, idlePause, type Moment, now, type TimerKind } from '../base/time/clock.js';
+import { type Moment, now, type TimerKind } from '../base/time/clock.js';
 import { TimeLimit } from '../base/time/time-limit.js';
 import type { Attempt, LeaseOwner, LockStore } from '../store.js';
 import { type Caller, type Kind, whenAdmitted, withdrawn } from './admission.js';
-import { inBackground } from './background.js';
 import { Call, type Send } from './call.js';
-import { passStuckReleases, throttleRelease } from './release-line.js';
-import { shareTry, stallAfter } from './shared-tries.js';
+import { type GiveBackOptions, Leftover } from './leftovers/leftover.js';
+import { doubtFromNow, releaseSuspects } from './leftovers/suspects.js';
+import type { Phase } from './phase.js';
+import { shareTry } from './shared-tries.js';
 import { noAnswer, reportStoreError } from './store-errors.js';
-import { addUnreleased, deleteUnreleased, doubtFromNow, releaseSuspects } from './unreleased.js';
 
 /** A lock of a store. */
 export interface Lock {
@@ -70,19 +69,16 @@ export class LockRequest implements Lock {
   fence: number | undefined = undefined;
   /** When the first acquire was sent; NaN before. */
   sentAt: Moment = NaN;
+  /** When the last acquire was sent; NaN before. */
+  lastSentAt: Moment = NaN;
   /** When the granted request was sent. NaN until the grant. */
   since = NaN;
-  /** Whether a request has failed, or the grant came too late. If it is given back, this is then a suspect. */
-  hasFailed = false;
+  #hasFailed = false;
   /** Whether the last answer to an acquire has given the token neither the lock nor a place in the store's queue. */
   #wasRefused = false;
-  /** From when an acquire without an answer counts as failed. */
-  #stallsAt: Moment = NaN;
-  /** Whether the lock is being given back. */
-  #isAbandoned = false;
   #isHandedOver = false;
-  /** How many late grants have arrived while the lock was being given back. */
-  #lateGrants = 0;
+  /** Set once the request is given back. */
+  #leftover: Leftover | undefined;
 
   constructor({ store, name }: Lock, token: string, terms: Terms, patience?: number) {
     this.store = store;
@@ -100,6 +96,14 @@ export class LockRequest implements Lock {
   /** For how long the lock may stay taken, in milliseconds, if a request that has failed is still carried out. */
   get longestLife(): number {
     return this.#longestTtl + this.timeout;
+  }
+
+  /** For how many milliseconds the store may keep the token's lock or place, if no release arrives. */
+  get longestStay(): number {
+    // If the lock was granted, a renewal may still arrive within the timeout, and give the lock a whole ttl again.
+    const ofLock = this.phase === 'granted' ? this.longestLife : this.#longestTtl;
+    // If a place stays in the store's queue, the store later reserves the lock for it, and other processes lose a second.
+    return Math.max(ofLock, this.patience ?? 0);
   }
 
   /**
@@ -124,9 +128,8 @@ export class LockRequest implements Lock {
   }
 
   /**
-   * The same as `attempt`, for a caller that gives up if it is refused. If a failed request of this process may have
-   * caused the refusal, this releases that request, and asks once more. It asks first, so that a free lock never waits
-   * for a release that hangs.
+   * The same as `attempt`, for a caller that gives up if it is refused. If a suspect may have caused the refusal, this
+   * releases the suspects, and asks once more. It asks first, so that a free lock never waits for a release that hangs.
    */
   try(signal?: AbortSignal): Promise<Attempt> {
     return this.#ask('acquire', (caller) => this.#sendTry(caller), { signal, mostSends: 2 });
@@ -163,24 +166,21 @@ export class LockRequest implements Lock {
     return !Number.isNaN(this.sentAt);
   }
 
-  /** Whether the request has become a lease. */
-  get wasGranted(): boolean {
-    return !Number.isNaN(this.since);
+  get phase(): Phase {
+    if (!Number.isNaN(this.since)) return 'granted';
+    if (!this.isSent) return 'unsent';
+    if (this.acquires.end === Infinity) return this.#wasRefused ? 'askingAgain' : 'asking';
+    return this.#wasRefused && this.acquires.isAnswered ? 'refused' : 'unclaimed';
   }
 
-  /** Whether the store has certainly given the token nothing that needs a release. */
-  get isRefused(): boolean {
-    return this.#wasRefused && this.acquires.isAnswered;
+  /** Whether an acquire may have given the token something, or may still do so. */
+  get needsRelease(): boolean {
+    return this.phase !== 'unsent' && this.phase !== 'refused';
   }
 
-  /**
-   * Whether this request, which is being given back, may have caused a refusal (see `unreleased.ts`). A try that was
-   * just aborted does not count until its answer stalls: on a healthy store, the tries beside it would take longer, miss
-   * their own deadlines, and become suspects, too.
-   */
-  get isSuspect(): boolean {
-    const isUnderWay = this.acquires.end === Infinity && now() < this.#stallsAt;
-    return !this.isRefused && !isUnderWay;
+  /** Whether a request has failed or was aborted, even if its repetition has succeeded. */
+  get hasFailed(): boolean {
+    return this.#hasFailed || !this.acquires.isAnswered;
   }
 
   async extend(
@@ -214,80 +214,22 @@ export class LockRequest implements Lock {
     return this.#ask('release', () => this.#release(heir));
   }
 
-  /**
-   * Releases the lock in the background, and makes sure that no request that failed or was aborted can still take it.
-   *
-   * @param after for how many milliseconds the lock must stay taken before that.
-   */
-  giveBack(after = 0): void {
-    void inBackground(this.store, this.#giveBack(after));
+  /** Releases the lock in the background, and makes sure that no request that failed or was aborted can still take it. */
+  giveBack(options: GiveBackOptions = {}): void {
+    this.#leftover ??= new Leftover(this);
+    this.#leftover.giveBack(options);
   }
 
-  async #giveBack(after: number): Promise<void> {
-    if (after > 0) await idlePause(after);
-    const { acquires, timeout, patience = 0 } = this;
-    // If the lock was granted, a renewal may still arrive within the timeout, and give the lock a whole ttl again.
-    const late = this.wasGranted ? timeout : 0;
-    // The token may also have a place in the store's queue. If that place stays, the store later reserves the lock for
-    // it, and other processes lose a second.
-    const ttl = Math.max(this.#longestTtl + late, patience);
-    this.#isAbandoned = true;
-    if (this.hasFailed || !acquires.isAnswered) addUnreleased(this);
-    // A release in flight keeps the process alive, so that a short script frees its lock. That ends once the releases
-    // have failed for a `timeout`. Otherwise the overlapping releases of several locks could keep it alive for a ttl.
-    const awaitedUntil = clock.monotonic() + timeout;
-    let timer: TimerKind = 'awaited';
-    const release = () => {
-      const answer = throttleRelease(this.store, () => this.releaseAbandoned(timer));
-      answer.catch(() => {
-        // A try's request after a refusal becomes a suspect at once. A first request keeps its `#stallsAt`, since the
-        // throttle also rejects when the release of another lock has failed.
-        if (this.#wasRefused) this.#stallsAt = -Infinity;
-        addUnreleased(this);
-        if (clock.monotonic() >= awaitedUntil) timer = 'idle';
-      });
-      return answer;
-    };
-    // The releases ahead may hang on another node of a cluster.
-    let withdraw: (() => void) | undefined;
-    void acquires.settled().then(() => {
-      if (this.#isServerAnswering)
-        withdraw = passStuckReleases(this.store, () => this.releaseAbandoned('idle'));
-    });
-    await giveBack({ acquires, ttl, longestPause: timeout, release });
-    withdraw?.();
-    this.#isAbandoned = false;
-    deleteUnreleased(this);
-  }
-
-  /** Whether the lock's server has answered all acquires, and no request has timed out. */
-  get #isServerAnswering(): boolean {
-    // An abort sets `hasFailed`, too. It differs from a timeout in that the time limit has not yet ended.
-    const wasOnlyAborted = !this.wasGranted && now() < this.sentAt + this.timeout;
-    return this.acquires.isAnswered && (!this.hasFailed || wasOnlyAborted);
-  }
-
-  /**
-   * Sends one release for a request that is being given back, and resolves to whether that has freed the lock. It waits
-   * for admission, to leave room for renewals: it may hang as the attempt did, on a locked row for instance.
-   */
-  async releaseAbandoned(timer: TimerKind): Promise<boolean> {
+  /** A release that leaves room for renewals, since it may hang as the attempt did, on a locked row for instance. */
+  releaseWhenAdmitted(timer: TimerKind): Promise<boolean> {
     const send = (caller: Caller) =>
       whenAdmitted(this.store, 'giveBack', caller, () => this.#release());
-    const lateGrants = this.#lateGrants;
-    const wasHeld = await this.#ask('release', send, { timer });
-    // If a grant has arrived meanwhile, this release may have overtaken its acquire.
-    if (wasHeld || this.#lateGrants === lateGrants) deleteUnreleased(this);
-    return wasHeld;
+    return this.#ask('release', send, { timer });
   }
 
   #sendAcquire(): Promise<Attempt> {
-    if (!this.isSent) {
-      this.sentAt = now();
-      this.#stallsAt = this.sentAt + stallAfter(this.timeout);
-    }
-    // A try often ends during its second request, if its time limit allows only two round trips.
-    if (this.#wasRefused) this.#stallsAt = now() + this.timeout;
+    this.lastSentAt = now();
+    if (!this.isSent) this.sentAt = this.lastSentAt;
     const answer = this.#acquire();
     this.acquires.add(answer);
     return answer;
@@ -302,7 +244,7 @@ export class LockRequest implements Lock {
         : await store.acquireShared(name, token, ttl, limit, patience);
     this.#wasRefused = !answer.granted && answer.placeFor === undefined;
     if (answer.granted) {
-      if (this.#isAbandoned) this.#noteGrant();
+      this.#leftover?.noteGrant();
       const { granted, fence } = answer;
       const isFence = fence === undefined || typeof fence === 'number';
       return { granted: expected(granted, answer, isFence), fence };
@@ -310,16 +252,6 @@ export class LockRequest implements Lock {
     const { granted, retryAfter, placeFor, ahead, holder } = answer;
     const areNumbers = [retryAfter, placeFor, ahead].every(isAmount);
     return { granted: expected(granted, answer, areNumbers), retryAfter, placeFor, ahead, holder };
-  }
-
-  /**
-   * A pool may send an acquire seconds after the release that should undo it. The request is then a suspect again. A
-   * prompt grant does not count, since that is common after an abort on a healthy pool.
-   */
-  #noteGrant(): void {
-    if (now() < this.sentAt + stallAfter(this.timeout)) return;
-    this.#lateGrants += 1;
-    addUnreleased(this);
   }
 
   async #extend(ttl: number, owner?: LeaseOwner, keep?: Keep): Promise<boolean> {
@@ -353,7 +285,7 @@ export class LockRequest implements Lock {
       };
       const fail = (cause: unknown) => {
         settle();
-        this.hasFailed = true;
+        this.#hasFailed = true;
         if (cause === withdrawn) reject(cause);
         else reject(signal?.aborted ? signal.reason : reportStoreError(this, operation, cause));
       };

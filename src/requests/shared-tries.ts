@@ -8,6 +8,7 @@ import { Context } from '../base/context.js';
 import { clock, type Moment, now } from '../base/time/clock.js';
 import type { Attempt, LockStore } from '../store.js';
 import type { Caller } from './admission.js';
+import { stallAfter } from './stall.js';
 
 /** The request of a caller that does not wait for the lock. */
 interface TryRequest {
@@ -28,12 +29,6 @@ interface WaitingTry extends Try {
   resolve(answer: Attempt | Promise<Attempt>): void;
   reject(error: unknown): void;
 }
-
-/**
- * For how many milliseconds callers wait for another caller's request before one of them sends its own. The connection
- * of that request may be dead, while other connections work.
- */
-export const stallAfter = (timeout: number) => Math.min(250, timeout / 5);
 
 /** The tries of one store, by name and limit. An object, since a long-lived Map that changes with each try is slow. */
 type Locks = Record<string, Tries>;
@@ -104,6 +99,7 @@ class Tries {
     for (const each of tries ?? []) if (this.#waiting?.delete(each)) answer(each);
   }
 
+  /** If the request in flight stalls, one of the waiting callers sends its own. */
   #watchForStall({ timeout }: Caller): void {
     this.#stall ??= clock.setTimer(() => this.#startRound(1), stallAfter(timeout), 'idle');
   }

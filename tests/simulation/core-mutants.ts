@@ -119,8 +119,8 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'release resolves to true although the lease was lost',
     file: 'lease/lease.ts',
-    text: 'request.giveBack(keepFor);\n      return false;',
-    replacement: 'request.giveBack(keepFor);\n      return true;',
+    text: 'request.giveBack({ after: keepFor });\n      return false;',
+    replacement: 'request.giveBack({ after: keepFor });\n      return true;',
   },
   {
     name: 'a second call to release sends a second request',
@@ -137,31 +137,31 @@ export const coreMutants: readonly Mutant[] = [
   {
     name: 'a failed acquire is not released',
     file: 'lease/attempt.ts',
-    text: '(request.isSent && !request.isRefused) || (place',
+    text: 'request.needsRelease || (place',
     replacement: '(place',
   },
   {
     name: 'an unanswered release is not repeated',
     file: 'lease/lease.ts',
-    text: 'if (isInDoubt && mayNeedGiveBack) request.giveBack(keepFor);',
+    text: 'if (isInDoubt && mayNeedGiveBack) request.giveBack({ after: keepFor });',
     replacement: '',
   },
   {
     name: 'a release in the background stops at the first "not held" although an acquire may still arrive',
-    file: 'base/give-back.ts',
+    file: 'base/release-until-free.ts',
     text: 'isLast && (answered ||',
     replacement: '(answered ||',
   },
   {
     name: 'a release in the background does not wait for requests that the client still holds back',
-    file: 'base/give-back.ts',
+    file: 'base/release-until-free.ts',
     text: '  await settled;\n  const expiredAt = Math.max(begun, acquires.end) + ttl;\n  for (const pause of pauses()) {\n    const isLast = acquires.isOver;',
     replacement:
       '  const expiredAt = begun + ttl;\n  for (const pause of pauses()) {\n    const isLast = true;',
   },
   {
     name: 'a release in the background stops one ttl after it began, though an acquire arrived later',
-    file: 'base/give-back.ts',
+    file: 'base/release-until-free.ts',
     text: 'Math.max(begun, acquires.end) + ttl',
     replacement: 'begun + ttl',
   },
@@ -233,9 +233,9 @@ export const coreMutants: readonly Mutant[] = [
   },
   {
     name: 'an answer from before the call is enough to report "held"',
-    file: 'waiting/local-queue.ts',
-    text: 'this.#heldUntil >= waiter.since ||',
-    replacement: 'this.#heldUntil > 0 ||',
+    file: 'waiting/evidence.ts',
+    text: 'this.#heldUntil >= moment',
+    replacement: 'this.#heldUntil > 0',
   },
   {
     name: 'a waiter asks with a new token each time, and never keeps its place',

@@ -107,13 +107,13 @@ export const quorumMutants: readonly Mutant[] = [
   },
   {
     name: 'a release in the background stops at the first "not held" although an acquire may still arrive',
-    file: 'base/give-back.ts',
+    file: 'base/release-until-free.ts',
     text: 'isLast && (answered ||',
     replacement: '(answered ||',
   },
   {
     name: 'a release in the background stops too early',
-    file: 'base/give-back.ts',
+    file: 'base/release-until-free.ts',
     text: 'Math.max(begun, acquires.end) + ttl',
     replacement: 'begun',
   },

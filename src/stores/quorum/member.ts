@@ -8,9 +8,9 @@
 
 import { defaults } from '../../base/arguments/defaults.js';
 import { doneToken } from '../../base/arguments/names.js';
-import { giveBack } from '../../base/give-back.js';
 import type { Keep } from '../../base/keep.js';
 import { PendingRequests } from '../../base/pending.js';
+import { releaseUntilFree } from '../../base/release-until-free.js';
 import { clock } from '../../base/time/clock.js';
 import { within } from '../../base/time/time-limit.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
@@ -169,7 +169,7 @@ export class Member {
       await this.#within(pause, this.#release(vote));
       this.#quietUntil = 0;
     };
-    await giveBack({ acquires, ttl, longestPause: this.#timeout, release });
+    await releaseUntilFree({ acquires, ttl, longestPause: this.#timeout, release });
     this.#forget(vote);
   }
 

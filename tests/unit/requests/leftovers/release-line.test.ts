@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { beforeEach, test } from 'node:test';
-import { type LockStore, settled, tryAcquire } from '../../../src/index.js';
-import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { isFree } from '../../../src/testing/fixture.js';
-import { useFakeClock } from '../../support/fake-clock.js';
-import { type Fate, fail, hang, pass, replyAfter } from '../../support/fates.js';
-import { collectGarbage } from '../../support/gc.js';
+import { type LockStore, settled, tryAcquire } from '../../../../src/index.js';
+import { MemoryStore } from '../../../../src/stores/memory/index.js';
+import { isFree } from '../../../../src/testing/fixture.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
+import { type Fate, fail, hang, pass, replyAfter } from '../../../support/fates.js';
+import { collectGarbage } from '../../../support/gc.js';
 
 const clock = useFakeClock();
 let memory: MemoryStore;

@@ -28,7 +28,7 @@ const shortestPause = 50;
  * Without an answer, it stops once the lock has expired by itself. If a client queues an acquire for longer than a ttl,
  * the releases pause, and begin again when that acquire has ended.
  */
-export async function giveBack(request: AbandonedRequest): Promise<void> {
+export async function releaseUntilFree(request: AbandonedRequest): Promise<void> {
   const { acquires, ttl, longestPause, release } = request;
   const begun = clock.monotonic();
   const settled = acquires.settled();

@@ -1,12 +1,12 @@
 /**
- * Sends the releases of abandoned locks, a few at a time. In an outage every attempt fails, and each has a lock to give
+ * Sends the releases of leftovers, a few at a time. In an outage every attempt fails, and each has a lock to give
  * back: all their releases together would fill the queue of the client, and burden a server in trouble.
  */
-import { Context, outsideCallers } from '../base/context.js';
-import { clock, idlePause } from '../base/time/clock.js';
-import { growingPauses } from '../base/time/pauses.js';
-import type { LockStore } from '../store.js';
-import { inBackground } from './background.js';
+import { Context, outsideCallers } from '../../base/context.js';
+import { clock, idlePause } from '../../base/time/clock.js';
+import { growingPauses } from '../../base/time/pauses.js';
+import type { LockStore } from '../../store.js';
+import { inBackground } from '../background.js';
 
 /** How many releases of one store may be in flight. The others wait in line. */
 const mostInFlight = 20;

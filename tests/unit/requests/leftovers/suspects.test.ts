@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { beforeEach, describe, test } from 'node:test';
-import { periodLock } from '../../../src/base/arguments/names.js';
-import { pause } from '../../../src/base/time/clock.js';
+import { periodLock } from '../../../../src/base/arguments/names.js';
+import { pause } from '../../../../src/base/time/clock.js';
 import {
   AcquireTimeoutError,
   acquire,
@@ -15,10 +15,10 @@ import {
   settled,
   tryAcquire,
   tryAcquireAll,
-} from '../../../src/index.js';
-import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { thief } from '../../../src/testing/fixture.js';
-import { useFakeClock } from '../../support/fake-clock.js';
+} from '../../../../src/index.js';
+import { MemoryStore } from '../../../../src/stores/memory/index.js';
+import { thief } from '../../../../src/testing/fixture.js';
+import { useFakeClock } from '../../../support/fake-clock.js';
 import {
   arriveAfter,
   type Fate,
@@ -27,8 +27,8 @@ import {
   loseReply,
   type Operation,
   pass,
-} from '../../support/fates.js';
-import { cut, never } from '../../support/scripted-store.js';
+} from '../../../support/fates.js';
+import { cut, never } from '../../../support/scripted-store.js';
 
 const clock = useFakeClock();
 let memory: MemoryStore;

@@ -1,0 +1,75 @@
+/** What a local queue knows about its lock. A wait that runs out reports "held" only on this evidence. */
+import { type Moment, now } from '../base/time/clock.js';
+import { doubtFromNow, releaseSuspects } from '../requests/leftovers/suspects.js';
+import type { Lock } from '../requests/request.js';
+import type { Waiter } from './waiter.js';
+
+/**
+ * - `held`: the lock was certainly held, by anybody.
+ * - `inDoubt`: the store has refused it, but maybe only because of a suspect.
+ * - `unknown`: nothing shows that it was held.
+ */
+export type Knowledge = 'held' | 'inDoubt' | 'unknown';
+
+export class Evidence {
+  readonly #lock: Lock;
+  readonly #askAgain: () => void;
+  /** Until when the lock is known to have been held, by anybody. */
+  #heldUntil: Moment = -Infinity;
+  /** When the store last refused the lock while a suspect may have held it. */
+  #doubtedAt: Moment = -Infinity;
+
+  /** @param askAgain is called when the release of a suspect has freed the lock. */
+  constructor(lock: Lock, askAgain: () => void) {
+    this.#lock = lock;
+    this.#askAgain = askAgain;
+  }
+
+  /** What is known about the time from `moment` on. */
+  since(moment: Moment): Knowledge {
+    if (this.#heldUntil >= moment) return 'held';
+    return this.#doubtedAt >= moment ? 'inDoubt' : 'unknown';
+  }
+
+  /** Notes that a lease of this process keeps the lock taken until `end`. */
+  noteLease(end: Moment): void {
+    this.#heldUntil = Math.max(this.#heldUntil, end);
+  }
+
+  /** Runs `work`, and ignores the leases that it notes. */
+  ignoringLeases(work: () => void): void {
+    const heldUntil = this.#heldUntil;
+    work();
+    this.#heldUntil = heldUntil;
+  }
+
+  /** After a pause of the process, earlier refusals no longer count, or an outage could be reported as "held". */
+  forget(): void {
+    this.#heldUntil = -Infinity;
+    this.#doubtedAt = -Infinity;
+  }
+
+  /** Call it before an attempt for `first`. Returns the function to call if the store refuses that attempt. */
+  asking(first: Waiter): () => void {
+    const isInDoubt = doubtFromNow(this.#lock);
+    return () => {
+      if (isInDoubt()) this.#noteDoubt(first);
+      else this.#heldUntil = now();
+    };
+  }
+
+  /**
+   * The wait does not await the releases of the suspects, since they may hang. It asks again only if one has freed the
+   * lock. If every answer woke it, it would ask in a tight loop.
+   */
+  #noteDoubt(first: Waiter): void {
+    this.#doubtedAt = now();
+    const onReleased = (wasHeld: boolean) => {
+      if (!wasHeld) return;
+      this.#doubtedAt = -Infinity;
+      this.#askAgain();
+    };
+    const releases = first.inContext(() => releaseSuspects(this.#lock));
+    for (const release of releases) release.then(onReleased, () => {});
+  }
+}
