@@ -1,9 +1,9 @@
 /** Records the last success or the last failure of `dlock --once`, in the same way as `schedule` does. */
 
-import { doneToken } from '../base/arguments/names.js';
 import { reasonOf } from '../base/errors/errors.js';
 import { textWithoutSecrets } from '../base/errors/hidden-secrets.js';
 import { within } from '../base/time/time-limit.js';
+import { doneToken } from '../base/token-format.js';
 import type { LockStore } from '../index.js';
 import { historyLife, lastRecord } from '../schedule/format.js';
 import type { Reporter } from './output/reporter.js';

@@ -1,7 +1,7 @@
 /** Tokens, which identify a holder to the store. */
 import { randomBytes } from 'node:crypto';
 import v8 from 'node:v8';
-import { tokenMark } from '../base/arguments/names.js';
+import { tokenMark } from '../base/token-format.js';
 
 const tokenBytes = 14;
 /**

@@ -7,8 +7,9 @@
  * - It still has the witness, a record from before the due time, so it has not restarted empty between two answers.
  */
 import { randomUUID } from 'node:crypto';
-import { doneToken, recordLock } from '../base/arguments/names.js';
+import { recordLock } from '../base/arguments/names.js';
 import { clock } from '../base/time/clock.js';
+import { doneToken } from '../base/token-format.js';
 import { LockRequest } from '../requests/request.js';
 import type { Plan } from './plan.js';
 

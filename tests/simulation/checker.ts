@@ -4,7 +4,8 @@
  */
 
 import { getEventListeners } from 'node:events';
-import { doneToken, periodLock } from '../../src/base/arguments/names.js';
+import { periodLock } from '../../src/base/arguments/names.js';
+import { doneToken } from '../../src/base/token-format.js';
 import type { Lease } from '../../src/lease/lease.js';
 import type { Attempt } from '../../src/store.js';
 import { Conditions } from './conditions.js';

@@ -5,7 +5,7 @@
  * What shortens a lease is judged by the calls of the program. If the requests alone decided it, a library that forgot
  * `keep` would be excused.
  */
-import { doneToken } from '../../src/base/arguments/names.js';
+import { doneToken } from '../../src/base/token-format.js';
 import type { Entry, Request, SimulatedServer } from './server.js';
 import type { Servers } from './servers.js';
 import type { TokenHistory } from './token-history.js';

@@ -1,4 +1,4 @@
-/** The names of locks that callers may choose, how messages show them, and the names and tokens that Dlock reserves. */
+/** The names of locks that callers may choose, how messages show them, and the names that Dlock reserves. */
 import { shown } from '../errors/shown.js';
 
 /**
@@ -6,21 +6,6 @@ import { shown } from '../errors/shown.js';
  * is the key of its lock with one more NUL in front, and the two must not collide if the prefix is empty.
  */
 const ofPeriod = '\0\0';
-
-/**
- * The token that holds the lock of a period that is done. It is the same everywhere, so that any process can tell a
- * period that is done from one that is running, or whose runner has died.
- */
-export const doneToken = 'done';
-
-/** The token with which `dlock --break` replaces the token of a holder. In a shared lock, it has a suffix. */
-export const brokenToken = 'broken';
-
-/** The last digits of every new token. Redis's scripts tell Dlock's holders from those of other libraries by them. */
-export const tokenMark = 'd10c';
-
-/** The `holder` of a refusal begins with this text if another library seems to hold the lock. */
-export const foreignHolder = 'foreign ';
 
 /** The longest name, in characters. A name of 50 MB is surely a mistake, and would keep a server busy for seconds. */
 const longest = 1_000_000;

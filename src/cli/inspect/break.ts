@@ -4,10 +4,11 @@
  * happens before the lock is free, since the expiry stays as it was.
  */
 
-import { brokenToken, partsOf, periodLock } from '../../base/arguments/names.js';
+import { partsOf, periodLock } from '../../base/arguments/names.js';
 import { reasonOf } from '../../base/errors/errors.js';
 import { shown } from '../../base/errors/shown.js';
 import { within } from '../../base/time/time-limit.js';
+import { brokenToken } from '../../base/token-format.js';
 import type { LockStore } from '../../index.js';
 import {
   answerTime,

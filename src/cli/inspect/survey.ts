@@ -1,17 +1,11 @@
 /** Reads the locks that the user asks about, and notes what the store cannot tell. */
 
-import {
-  brokenToken,
-  doneToken,
-  partsOf,
-  periodLock,
-  periodsOf,
-  recordLock,
-} from '../../base/arguments/names.js';
+import { partsOf, periodLock, periodsOf, recordLock } from '../../base/arguments/names.js';
 import { reasonOf } from '../../base/errors/errors.js';
 import { shown } from '../../base/errors/shown.js';
 import { pause } from '../../base/time/clock.js';
 import { within } from '../../base/time/time-limit.js';
+import { brokenToken, doneToken } from '../../base/token-format.js';
 import {
   answerTime,
   type Holder,

@@ -1,7 +1,8 @@
 /** Reads and breaks locks in MySQL and MariaDB, for the command. `places.ts` explains the rows of waiting processes. */
 
 import type { Connection, QueryResult, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
-import { brokenToken, doneToken, periodLock, periodsOf } from '../../base/arguments/names.js';
+import { periodLock, periodsOf } from '../../base/arguments/names.js';
+import { brokenToken, doneToken } from '../../base/token-format.js';
 import {
   answerTime,
   hashOf,

@@ -1,8 +1,8 @@
 /** Reads and breaks the locks of a quorum, for the command: it asks all members, and combines their answers. */
 
-import { doneToken } from '../../base/arguments/names.js';
 import { reasonOf } from '../../base/errors/errors.js';
 import { within } from '../../base/time/time-limit.js';
+import { doneToken } from '../../base/token-format.js';
 import {
   foreignKey,
   type Holder,

@@ -7,12 +7,12 @@
  */
 
 import { defaults } from '../../base/arguments/defaults.js';
-import { doneToken } from '../../base/arguments/names.js';
 import type { Keep } from '../../base/keep.js';
 import { PendingRequests } from '../../base/pending.js';
 import { releaseUntilFree } from '../../base/release-until-free.js';
 import { clock } from '../../base/time/clock.js';
 import { within } from '../../base/time/time-limit.js';
+import { doneToken } from '../../base/token-format.js';
 import type { Attempt, LeaseOwner, LockStore } from '../../store.js';
 import { BusyError } from '../shared/busy.js';
 import { CheckedStore } from './checked-store.js';

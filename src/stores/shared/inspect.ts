@@ -1,8 +1,9 @@
 /** How `dlock --status` and `dlock --break` reach a store. Only the command imports the files named `inspect.ts`. */
 
-import { brokenToken, isPeriodLock } from '../../base/arguments/names.js';
+import { isPeriodLock } from '../../base/arguments/names.js';
 import { clock } from '../../base/time/clock.js';
 import { within } from '../../base/time/time-limit.js';
+import { brokenToken } from '../../base/token-format.js';
 import { readOwner } from './owner.js';
 import { sha256 } from './sha256.js';
 

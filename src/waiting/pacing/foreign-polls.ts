@@ -3,9 +3,9 @@
  * although it watches the lock. All times are in milliseconds, by the monotonic clock.
  */
 
-import { foreignHolder } from '../../base/arguments/names.js';
 import { clock } from '../../base/time/clock.js';
 import { spread } from '../../base/time/pauses.js';
+import { foreignHolder } from '../../base/token-format.js';
 import type { Refusal } from '../../lease/attempt.js';
 import type { LockStore } from '../../store.js';
 import type { PollingBackoff } from './polling-backoff.js';

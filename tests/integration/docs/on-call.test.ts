@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { openStore } from 'dlock-js/open';
-import { doneToken } from '../../../src/base/arguments/names.js';
+import { doneToken } from '../../../src/base/token-format.js';
 import { historyLife, lastRecord } from '../../../src/schedule/format.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { cli, fileStore, statusOf } from '../../support/command.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { openStore } from 'dlock-js/open';
-import { doneToken } from '../../../src/base/arguments/names.js';
+import { doneToken } from '../../../src/base/token-format.js';
 import { historyLife, lastRecord } from '../../../src/schedule/format.js';
 import { readPlan } from '../../../src/schedule/plan.js';
 import { ageOfLastFailure } from '../../../src/schedule/records.js';

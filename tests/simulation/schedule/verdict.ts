@@ -1,5 +1,6 @@
 /** Judges each run when the script is over. Each exception here is one that the manual lists. */
-import { doneToken, periodLock } from '../../../src/base/arguments/names.js';
+import { periodLock } from '../../../src/base/arguments/names.js';
+import { doneToken } from '../../../src/base/token-format.js';
 import { must } from '../invariants.js';
 import type { SimulatedServer } from '../server.js';
 import {

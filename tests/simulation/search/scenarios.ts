@@ -1,5 +1,6 @@
 /** The scripts of the search. Each is short, since the number of runs grows with the square of its requests. */
-import { doneToken, periodLock } from '../../../src/base/arguments/names.js';
+import { periodLock } from '../../../src/base/arguments/names.js';
+import { doneToken } from '../../../src/base/token-format.js';
 import { type FleetScript, firstDue } from '../schedule/script.js';
 import type { Action, CallStore, Script, Take } from '../script.js';
 import { lock, others, period } from '../server.js';

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { after, afterEach, beforeEach, mock, test } from 'node:test';
 import { acquire, adopt } from 'dlock-js';
 import { EtcdStore } from 'dlock-js/etcd';
-import { brokenToken } from '../../../../src/base/arguments/names.js';
+import { brokenToken } from '../../../../src/base/token-format.js';
 import type { Json } from '../../../../src/stores/etcd/answers.js';
 import { Gateway } from '../../../../src/stores/etcd/gateway.js';
 import { inspectEtcd } from '../../../../src/stores/etcd/inspect.js';

@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterEach, beforeEach, mock, test } from 'node:test';
 import { FileStore } from 'dlock-js/file';
-import { brokenToken } from '../../../../src/base/arguments/names.js';
+import { brokenToken } from '../../../../src/base/token-format.js';
 import { inspectFiles } from '../../../../src/stores/file/inspect.js';
 import { parseState } from '../../../../src/stores/file/state.js';
 import { sweep } from '../../../../src/stores/file/sweep.js';

@@ -8,7 +8,7 @@ import { createServer } from 'node:tls';
 import { acquire, once } from 'dlock-js';
 import { MemcacheStore } from 'dlock-js/memcache';
 import { MemcacheClient } from 'memcache-client';
-import { doneToken } from '../../../../src/base/arguments/names.js';
+import { doneToken } from '../../../../src/base/token-format.js';
 import { randomFrom } from '../../../simulation/world.js';
 import { itemOf, say } from '../../../support/memcached-talk.js';
 import { passOn, startProxy } from '../../../support/proxy/proxy.js';

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { after, afterEach, beforeEach, mock, test } from 'node:test';
 import { indexes, MongoStore } from 'dlock-js/mongodb';
 import { MongoClient } from 'mongodb';
-import { brokenToken, doneToken } from '../../../../src/base/arguments/names.js';
+import { brokenToken, doneToken } from '../../../../src/base/token-format.js';
 import { inspectMongo } from '../../../../src/stores/mongodb/inspect.js';
 import { holderOf } from '../../../../src/stores/shared/inspect.js';
 import { assertTaken, eventually, thief } from '../../../../src/testing/fixture.js';

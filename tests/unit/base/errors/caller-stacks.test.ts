@@ -1,8 +1,8 @@
 /** The stack of a `StoreError` or a `LeaseLostError` names the function of the application that has awaited the call. */
 import assert from 'node:assert/strict';
 import { after, beforeEach, type TestContext, test } from 'node:test';
-import { doneToken } from '../../../../src/base/arguments/names.js';
 import { pause } from '../../../../src/base/time/clock.js';
+import { doneToken } from '../../../../src/base/token-format.js';
 import {
   acquire,
   acquireAll,

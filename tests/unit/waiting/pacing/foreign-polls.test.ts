@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { beforeEach, type TestContext, test } from 'node:test';
 import { acquire } from '../../../../src/api/acquire.js';
-import { foreignHolder } from '../../../../src/base/arguments/names.js';
 import { pause } from '../../../../src/base/time/clock.js';
+import { foreignHolder } from '../../../../src/base/token-format.js';
 import { MemoryStore } from '../../../../src/stores/memory/index.js';
 import { DistantStore } from '../../../support/distant-store.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
