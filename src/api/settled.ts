@@ -3,7 +3,8 @@
 import { checkOptions } from '../base/arguments/arguments.js';
 import type { WithDurations } from '../base/arguments/duration.js';
 import { Alarm } from '../base/time/alarm.js';
-import { checkStoreArgument, readWait } from '../lease/options.js';
+import { checkStoreArgument } from '../lease/arguments.js';
+import { readWait } from '../lease/options.js';
 import { backgroundEnded } from '../requests/background.js';
 import type { LockStore } from '../store.js';
 

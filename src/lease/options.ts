@@ -13,10 +13,10 @@ import {
 } from '../base/arguments/arguments.js';
 import { defaults } from '../base/arguments/defaults.js';
 import { type Duration, isForever, type WithDurations } from '../base/arguments/duration.js';
-import { checkLength, checkName, lockNamed } from '../base/arguments/names.js';
-import { shown } from '../base/errors/shown.js';
+import { lockNamed } from '../base/arguments/names.js';
 import { longestTimer } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
+import { checkLock } from './arguments.js';
 
 /** Options of a lease. */
 export interface LeaseOptions {
@@ -167,23 +167,10 @@ export function resolveOptionsOf(
   return { ttl: life, renew, minHold, maxHold, timeout, signal, limit, wait, waitForStore };
 }
 
-/** Checks the store and the name. Call it first: if either is missing, all other arguments have shifted. */
-export function checkLock(store: LockStore, name: string): void {
-  checkStoreArgument(store);
-  checkName(name);
-}
-
-export function checkStoreArgument(store: LockStore): void {
-  if ([store?.acquire, store?.extend, store?.release].every(isFunction)) return;
-  throw new TypeError(
-    `The first argument must be a LockStore, such as new RedisStore(client), not ${shown(store)}`,
-  );
-}
-
 function checkSharing(lock: Callee, { acquireShared, limits }: LockStore, limit: number): void {
   const must = requirements(lock);
   const alone = 'be 1, since the store cannot share locks';
-  must(TypeError, isFunction(acquireShared), 'limit', alone, limit);
+  must(TypeError, typeof acquireShared === 'function', 'limit', alone, limit);
   const isKept = limit === Infinity || limits !== 'unlimited';
   must(TypeError, isKept, 'limit', 'be 1 or Infinity, since the store cannot count', limit);
 }
@@ -195,22 +182,4 @@ export function readWait(callee: Callee, time: Duration): number {
   const wait = millisecondsOf(callee, 'wait', time);
   must(RangeError, wait >= 0, 'wait', 'be at least 0', wait);
   return wait;
-}
-
-/** Checks the period. Callers easily forget it, and pass the body in its place. */
-export function checkPeriod(name: string, period: unknown): void {
-  const isPeriod = typeof period === 'string' && period !== '' && period.isWellFormed();
-  const must = requirements(lockNamed(name));
-  must(TypeError, isPeriod, 'The period', 'be a non-empty, well-formed string', period);
-  checkLength(`The period of ${lockNamed(name)}`, period as string);
-}
-
-/** Checks the body. Callers easily pass the options before it. */
-export function checkBody(name: string, body: unknown): void {
-  const must = requirements(lockNamed(name));
-  must(TypeError, isFunction(body), 'The body', 'be a function, given before the options', body);
-}
-
-function isFunction(value: unknown): boolean {
-  return typeof value === 'function';
 }
