@@ -323,7 +323,7 @@ export const coreMutants: readonly Mutant[] = [
   },
   {
     name: 'a body counts as done although its lease was lost',
-    file: 'api/locked.ts',
+    file: 'api/run-under.ts',
     text: 'if (!ours && !stands(value)) throw lease.signal.reason;',
     replacement: 'void ours;',
   },
