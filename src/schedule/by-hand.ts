@@ -3,7 +3,7 @@ import type { Outcome } from '../api/locked.js';
 import { requirements } from '../base/arguments/arguments.js';
 import { forCaller } from '../base/errors/caller-stacks.js';
 import { clock } from '../base/time/clock.js';
-import { lockJob, type Result, runAttempt } from './attempt.js';
+import { lockJob, type Result, runAttempt } from './job-attempt.js';
 import { jobNamed, type Plan } from './plan.js';
 import { addToHistory, RunRecords } from './records.js';
 import { type Slot, slotAt } from './timetable.js';

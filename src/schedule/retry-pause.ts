@@ -9,7 +9,7 @@
  */
 import { clock } from '../base/time/clock.js';
 import { sleepUnlessAborted } from '../base/time/sleep.js';
-import { inTurn } from './backlog.js';
+import { throughBacklog } from './backlog.js';
 import type { Plan } from './plan.js';
 import { ageOfLastFailure, type RunRecords } from './records.js';
 import { failureHandedOn, type KnownFailure } from './reload.js';
@@ -77,7 +77,7 @@ export class RetryPause {
 
   /** Asks once each ttl, until the attempt with this number has begun or `signal` aborts. Never rejects. */
   async #untilBegun(attempt: number, signal: AbortSignal): Promise<void> {
-    const hasBegun = () => inTurn(this.#plan, () => this.#records.hasBegun(attempt));
+    const hasBegun = () => throughBacklog(this.#plan, () => this.#records.hasBegun(attempt));
     do await sleepUnlessAborted(this.#plan.terms.ttl, signal);
     while (!signal.aborted && !(await hasBegun().catch(() => false)));
   }

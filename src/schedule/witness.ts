@@ -23,17 +23,17 @@ export class Witness {
   #record: LockRequest | undefined;
   /** Until when the store may have lost data unnoticed. */
   #doubtUntil = -Infinity;
-  #lastTurnAt = -Infinity;
+  #lastTaskAt = -Infinity;
   #renewal = Promise.resolve();
   #nextRenewal: Promise<void> | undefined;
 
-  /** Notes that a job's turn in the backlog has ended, and whether the store answered in time. */
-  noteTurn(isInTime: boolean): void {
+  /** Notes that a task of the backlog has ended, and whether the store answered in time. */
+  noteTask(isInTime: boolean): void {
     const time = clock.wall();
     if (!isInTime) this.#doubt(time);
     // After an idle time or a suspension, only the last second is accounted for.
-    else if (time - this.#lastTurnAt > tolerance) this.#doubt(time - tolerance);
-    this.#lastTurnAt = time;
+    else if (time - this.#lastTaskAt > tolerance) this.#doubt(time - tolerance);
+    this.#lastTaskAt = time;
   }
 
   /** Whether a lock that has just been granted needs no pause, if it was free at `time`. */

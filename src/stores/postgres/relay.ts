@@ -50,8 +50,8 @@ class PendingRelease {
 
   /** Resolves to the fence if the lock was passed to this successor. */
   async join(successor: Successor): Promise<number | undefined> {
-    const isHeir = (this.#heir ?? successor.token) === successor.token;
-    if (this.#isOpen && !this.#successor && isHeir) {
+    const mayTakeOver = (this.#heir ?? successor.token) === successor.token;
+    if (this.#isOpen && !this.#successor && mayTakeOver) {
       this.#successor = successor;
       await this.released;
       return this.#fence;

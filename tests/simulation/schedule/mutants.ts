@@ -40,13 +40,13 @@ export const scheduleMutants: readonly Mutant[] = [
   },
   {
     name: 'an attempt is not counted',
-    file: 'schedule/attempt.ts',
+    file: 'schedule/job-attempt.ts',
     text: "await records.write(attempt, 'began');",
     replacement: '',
   },
   {
     name: 'an attempt begins before the store has counted it',
-    file: 'schedule/attempt.ts',
+    file: 'schedule/job-attempt.ts',
     text: "await records.write(attempt, 'began');",
     replacement: "void records.write(attempt, 'began').catch(() => {});",
   },
@@ -58,19 +58,19 @@ export const scheduleMutants: readonly Mutant[] = [
   },
   {
     name: 'a failure is not recorded',
-    file: 'schedule/attempt.ts',
+    file: 'schedule/job-attempt.ts',
     text: 'await records.write(attempt, outcome).catch(() => {});',
     replacement: ';',
   },
   {
     name: 'a body that has returned because of a stop counts as done',
-    file: 'schedule/attempt.ts',
+    file: 'schedule/job-attempt.ts',
     text: 'if (lease.isWatched || !lease.held) lease.signal.throwIfAborted();',
     replacement: '',
   },
   {
     name: 'a body that hangs is never reported',
-    file: 'schedule/attempt.ts',
+    file: 'schedule/job-attempt.ts',
     text: 'if (maxHold === Infinity) return body();',
     replacement: 'return body();',
   },
@@ -196,7 +196,7 @@ export const scheduleMutants: readonly Mutant[] = [
   },
   {
     name: 'an error of its own after a stop counts as a failure',
-    file: 'schedule/attempt.ts',
+    file: 'schedule/job-attempt.ts',
     text: 'outcome: shutdown.stopping.aborted ?',
     replacement: 'outcome: shutdown.stopping.aborted && isInterrupted ?',
   },

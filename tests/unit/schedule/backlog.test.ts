@@ -27,7 +27,7 @@ function tenants(delayOf: (name: string) => number = () => 10, jobs = count): nu
   return starts;
 }
 
-test('runs that wait for their turn start without a pause', async () => {
+test('runs that wait in the backlog start without a pause', async () => {
   const starts = tenants();
   await until(ttl - 1);
   assert.deepEqual([starts.length, errors], [count, []]);
@@ -69,7 +69,7 @@ test('a store that has restarted empty some seconds before the due time costs no
   assert.equal(starts.length, count);
 });
 
-test('a store that hangs is reported within a minute, long before each job has had its turn', async () => {
+test('a store that hangs is reported within a minute, long before each job has asked it', async () => {
   tenants(() => (elapsed() < 0 ? 10 : hour), 500);
   await until(minute);
   assert.match(`${errors[0]}`, /cannot start the run/);

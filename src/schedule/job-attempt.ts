@@ -1,4 +1,4 @@
-/** One attempt at a run, from taking the job's lock to telling how the body has ended. */
+/** One attempt of a job, from taking the job's lock to telling how the body has ended. */
 import { acquireOrWait } from '../api/acquire.js';
 import { isEcho } from '../api/lead.js';
 import { runOnce } from '../api/once.js';
