@@ -46,6 +46,7 @@ export interface GiveBackOptions {
 
 export class Leftover implements Unreleased {
   readonly request: Request;
+  #wasGrantedTooLate = false;
   #hasReleaseFailed = false;
   #hasStalledGrant = false;
 
@@ -77,15 +78,23 @@ export class Leftover implements Unreleased {
     return now() >= this.request.sentAt + stallAfter(this.request.timeout);
   }
 
-  /** Releases the lock in the background, until it is certainly free or has expired. */
-  giveBack(options: GiveBackOptions): void {
-    void inBackground(this.request.store, this.#giveBack(options));
+  get #hasFailed(): boolean {
+    return this.request.hasFailed || this.#wasGrantedTooLate;
   }
 
-  async #giveBack({ after = 0, isTooLate = false }: GiveBackOptions): Promise<void> {
+  /**
+   * Releases the lock in the background, until it is certainly free or has expired. A lease may be given back twice: at
+   * the end of its `maxHold`, and by its release.
+   */
+  giveBack({ after = 0, isTooLate = false }: GiveBackOptions): void {
+    this.#wasGrantedTooLate ||= isTooLate;
+    void inBackground(this.request.store, this.#giveBack(after));
+  }
+
+  async #giveBack(after: number): Promise<void> {
     if (after > 0) await idlePause(after);
     const { store, acquires, timeout, longestStay: ttl } = this.request;
-    if (isTooLate || this.request.hasFailed) addUnreleased(this);
+    if (this.#hasFailed) addUnreleased(this);
     // A release in flight keeps the process alive, so that a short script frees its lock. That ends once the releases
     // have failed for a `timeout`. Otherwise the overlapping releases of several locks could keep it alive for a ttl.
     const awaitedUntil = clock.monotonic() + timeout;
@@ -102,8 +111,7 @@ export class Leftover implements Unreleased {
     // The releases ahead in the line may hang on another node of a cluster.
     let withdraw: (() => void) | undefined;
     void acquires.settled().then(() => {
-      if (!isTooLate && this.#isServerAnswering)
-        withdraw = passStuckReleases(store, () => this.release('idle'));
+      if (this.#isServerAnswering) withdraw = passStuckReleases(store, () => this.release('idle'));
     });
     await releaseUntilFree({ acquires, ttl, longestPause: timeout, release });
     withdraw?.();
@@ -112,10 +120,10 @@ export class Leftover implements Unreleased {
 
   /** Whether the lock's server has answered all acquires, and no request has timed out. */
   get #isServerAnswering(): boolean {
-    const { phase, acquires, hasFailed, sentAt, timeout } = this.request;
+    const { phase, acquires, sentAt, timeout } = this.request;
     // An abort counts as a failure, too. It differs from a timeout in that the time limit has not yet ended.
     const wasOnlyAborted = phase !== 'granted' && now() < sentAt + timeout;
-    return acquires.isAnswered && (!hasFailed || wasOnlyAborted);
+    return acquires.isAnswered && (!this.#hasFailed || wasOnlyAborted);
   }
 
   /** Sends one release, and resolves to whether that has freed the lock. */
