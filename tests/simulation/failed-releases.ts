@@ -1,4 +1,4 @@
-/** Checks that a call is not told "held" because a release of its own process has failed. */
+/** Checks that a call is not told "held" because a release of its own process has failed, or has overtaken its acquire. */
 import { must } from './invariants.js';
 import type { SimulatedProcess } from './process.js';
 import type { Entry, Request } from './server.js';
@@ -10,7 +10,9 @@ import type { World } from './world.js';
 /** What was known when a call began. */
 interface Start {
   /** The tokens of its process whose release had failed. */
-  readonly tokens: readonly string[];
+  readonly failed: readonly string[];
+  /** The tokens whose late grant its process had received, after it had sent a release for them. */
+  readonly late: readonly string[];
   /** The length of the server's log. */
   readonly position: number;
 }
@@ -20,6 +22,8 @@ export class FailedReleases {
   readonly #servers: Servers;
   readonly #tokens: TokenHistory;
   readonly #failed = new Map<string, SimulatedProcess>();
+  readonly #late = new Map<string, SimulatedProcess>();
+  readonly #released = new Set<string>();
   readonly #starts = new WeakMap<Call, Start>();
 
   constructor(world: World, servers: Servers, tokens: TokenHistory) {
@@ -28,17 +32,28 @@ export class FailedReleases {
     this.#tokens = tokens;
   }
 
+  sent({ operation, token }: Request): void {
+    if (operation === 'release') this.#released.add(token);
+  }
+
+  /** An acquire was granted after it had stalled. */
+  grantedLate(process: SimulatedProcess, { token }: Request): void {
+    if (this.#released.has(token)) this.#late.set(token, process);
+  }
+
   failed(process: SimulatedProcess, { operation, token }: Request): void {
     if (operation === 'release') this.#failed.set(token, process);
   }
 
   /** @param isUnderWay whether an aborted attempt still awaits its answer, which docs/guarantees.md excepts. */
   began(call: Call, isUnderWay: (token: string) => boolean): void {
-    const tokens = [...this.#failed].flatMap(([token, by]) =>
-      by === call.process && !isUnderWay(token) ? token : [],
-    );
-    this.#starts.set(call, { tokens, position: this.#servers.at(0).log.length });
-    if (tokens.length > 0) this.#world.log('call after a failed release', call.process.name);
+    const ownOf = (tokens: Map<string, SimulatedProcess>) =>
+      [...tokens].flatMap(([token, by]) =>
+        by === call.process && !isUnderWay(token) ? token : [],
+      );
+    const [failed, late] = [ownOf(this.#failed), ownOf(this.#late)];
+    this.#starts.set(call, { failed, late, position: this.#servers.at(0).log.length });
+    if (failed.length > 0) this.#world.log('call after a failed release', call.process.name);
   }
 
   /** Leaves out quorums, waits without `waitForStore` and late requests, for which docs/guarantees.md has exceptions. */
@@ -46,28 +61,41 @@ export class FailedReleases {
     const { process, queue, waitForStore, what } = call;
     const isPlainWait = (queue !== undefined || what === 'acquireAll') && !waitForStore;
     if (this.#servers.isQuorum || isPlainWait) return;
-    const { tokens, position } = this.#starts.get(call) as Start;
+    const { failed, late, position } = this.#starts.get(call) as Start;
     const log = this.#servers.at(0).log.filter((entry) => entry.name === name);
     const during = this.#servers.at(0).log.slice(position);
     const attempts = during.filter((entry) => entry.name === name && entry.operation === 'acquire');
     const last = attempts.findLast(({ token }) => this.#tokens.usersOf(token).has(process));
     if (!last) return;
-    for (const token of tokens) {
+    const before = log.slice(0, log.indexOf(last));
+    /** @param from the index in `before` from which a release should have freed the lock. */
+    const isCause = (token: string, from: number) => {
       const isKeptOut = (entry: Entry) =>
         entry.token !== token &&
         entry.holders.some(
           (each) => each.token === token && each.limit === 1 && !each.isReservation,
         );
       // The token got the lock, or got it again, after the server had carried out its release.
-      const cameLate = log
-        .slice(0, log.indexOf(last))
+      const cameLate = before
+        .slice(from)
         .some((entry) => entry.token === token && entry.operation === 'release');
       const isOurs = this.#tokens.handedOverAt(token) === undefined;
-      must(
-        !(isOurs && !cameLate && attempts.every(isKeptOut)),
-        'a call is not refused because its own process failed to release',
-        `${what} was refused only by ${label(token, process)}`,
-      );
+      return isOurs && !cameLate && attempts.every(isKeptOut);
+    };
+    const details = (token: string) => `${what} was refused only by ${label(token, process)}`;
+    for (const token of failed) {
+      const invariant = 'a call is not refused because its own process failed to release';
+      must(!isCause(token, 0), invariant, details(token));
+    }
+    for (const token of late) {
+      const grant = before.findIndex((entry) => entry.token === token && isGrant(entry));
+      const invariant =
+        'a call is not refused because of a late grant that its process has received';
+      must(!isCause(token, grant), invariant, details(token));
     }
   }
+}
+
+function isGrant({ answer }: Entry): boolean {
+  return typeof answer === 'object' && answer.granted;
 }

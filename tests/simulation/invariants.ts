@@ -6,7 +6,7 @@
  * - `checker.ts`: leases and calls after every step, and leaks at the end of a run
  * - `exclusion.ts`, `fairness.ts`, `kept-locks.ts`, `orphans.ts`: the state of the servers after every step
  * - `failed-releases.ts`: the refusals of a call that has reported "held"
- * - `request-checker.ts`: each request to the store, and its answer
+ * - `request-checker.ts`, `early-releases.ts`: each request to the store, and its answer
  * - `caller.ts`, `group.ts`, `leader.ts`: the result of a call to the library
  * - `memcached/run.ts`: the real MemcacheStore and its queue
  * - `schedule/beginnings.ts`, `schedule/verdict.ts`, `schedule/progress.ts`: the runs of a schedule
@@ -37,6 +37,7 @@ export type Invariant =
   | 'an outage is never reported as "held"'
   | 'a try is refused only if the lock was held during the call'
   | 'a call is not refused because its own process failed to release'
+  | 'a call is not refused because of a late grant that its process has received'
   | 'an outage is never reported as a loss'
   // Leaks
   | 'no lock stays taken without a holder'
@@ -56,6 +57,7 @@ export type Invariant =
   // Requests to the store
   | 'only waiters that share a lock ask together'
   | 'a process does not ask for a lock that it keeps taken itself'
+  | 'a refused call releases no attempt whose answer is not overdue'
   | 'attempts leave room for held leases'
   | 'a lease has one extension in flight'
   | 'a limit of 1 never uses acquireShared'

@@ -1,5 +1,6 @@
 /** Wraps the store of a process, and reports every request and answer to the checker. */
 import { extendKeeping, type Keep, markFollowsKeep } from '../../src/base/keep.js';
+import { stallAfter } from '../../src/requests/stall.js';
 import type { Attempt, LockStore } from '../../src/store.js';
 import type { Checker } from './checker.js';
 import type { SimulatedProcess } from './process.js';
@@ -75,9 +76,16 @@ export class ObservedStore implements LockStore {
   async #observe<T extends Attempt | boolean>(request: Request, asked: Promise<T>): Promise<T> {
     const sent = this.#process.monotonic();
     this.#checker.requests.sent(this.#process, request, this.maxAttemptsInFlight);
-    asked.catch(() => this.#checker.failedReleases.failed(this.#process, request));
+    this.#checker.failedReleases.sent(request);
+    asked.catch(() => {
+      this.#checker.requests.failed(this.#process, request);
+      this.#checker.failedReleases.failed(this.#process, request);
+    });
     const answer = await asked.finally(() => this.#checker.requests.settled(request));
-    this.#checker.answered(this.#process, request, answer, this.#process.monotonic() - sent);
+    const ms = this.#process.monotonic() - sent;
+    this.#checker.answered(this.#process, request, answer, ms);
+    if (typeof answer === 'object' && answer.granted && ms >= stallAfter(this.timeout))
+      this.#checker.failedReleases.grantedLate(this.#process, request);
     return answer;
   }
 }

@@ -68,4 +68,28 @@ export const outageMutants: readonly Mutant[] = [
     text: '!(isInDoubt || hasUnreleased(lock))',
     replacement: 'true',
   },
+  {
+    name: 'an aborted attempt is a suspect at once',
+    file: 'requests/leftovers/leftover.ts',
+    text: 'return this.#hasStalled;',
+    replacement: 'return true;',
+  },
+  {
+    name: 'an attempt without an answer never becomes a suspect',
+    file: 'requests/leftovers/leftover.ts',
+    text: 'return this.#hasStalled;',
+    replacement: 'return false;',
+  },
+  {
+    name: 'the second attempt of a try becomes a suspect as early as the first',
+    file: 'requests/leftovers/leftover.ts',
+    text: 'now() >= lastSentAt + timeout',
+    replacement: 'this.#hasStalled',
+  },
+  {
+    name: 'a grant after a stall does not make its request a suspect again',
+    file: 'requests/request.ts',
+    text: 'this.#leftover?.noteGrant();',
+    replacement: '',
+  },
 ];

@@ -1,4 +1,7 @@
-/** Scripts that once broke an invariant, shrunk to the steps that matter. Every test run plays them. */
+/**
+ * Scripts that once broke an invariant, shrunk to the steps that matter, and some for rules that random scripts hardly
+ * ever reach. Every test run plays them.
+ */
 import type { AnyScript } from './run.js';
 import { fleetRegressions } from './schedule/regressions.js';
 import type { Lead, Script, Take, TakeAll } from './script.js';
@@ -45,6 +48,7 @@ const prompt: Fate = { kind: 'delivered', there: 1, back: 1 };
 const slow: Fate = { ...prompt, back: 60 };
 const atOnce: Fate = { kind: 'delivered', there: 0, back: 0 };
 
+const lasting: Take = { ...take, ttl: 20_000 };
 const patient: Take = { ...take, ttl: 20_000, wait: Infinity };
 const reader: Take = { ...patient, limit: 2 };
 
@@ -879,6 +883,77 @@ export const regressions: readonly { readonly title: string; readonly script: An
       steps: [
         { after: 0, process: 2, action: { ...take, ttl: 60, wait: 300, hold: 1 } },
         { after: 67, process: 0, action: once(0, 150) },
+      ],
+    },
+  },
+  {
+    title: 'a try releases an aborted attempt whose answer has stalled',
+    script: {
+      seed: 1,
+      server,
+      processes: [
+        {
+          ...steady,
+          fates: [
+            { ...prompt, back: 450 },
+            { kind: 'request lost', fails: 1 },
+            { kind: 'request lost', fails: 400 },
+          ],
+        },
+      ],
+      steps: [
+        { after: 0, process: 0, action: { ...lasting, abortAfter: 10 } },
+        { after: 300, process: 0, action: lasting },
+      ],
+    },
+  },
+  {
+    title: 'a try releases an aborted attempt that was granted after its first release',
+    script: {
+      seed: 1,
+      server,
+      processes: [
+        {
+          ...steady,
+          fates: [
+            { ...prompt, there: 200 },
+            { ...prompt, back: 230 },
+            { ...prompt, there: 400 },
+          ],
+        },
+      ],
+      steps: [
+        { after: 0, process: 0, action: { ...lasting, abortAfter: 10 } },
+        { after: 300, process: 0, action: lasting },
+      ],
+    },
+  },
+  {
+    title: 'a try leaves alone the slow second attempt of an aborted try',
+    script: {
+      seed: 1,
+      server,
+      processes: [
+        steady,
+        {
+          ...steady,
+          fates: [
+            // The first try and its release.
+            { kind: 'request lost', fails: 20 },
+            { ...prompt, back: 450 },
+            // The second try is refused, releases the first, asks again, and is given back.
+            prompt,
+            prompt,
+            { ...prompt, back: 400 },
+            { ...prompt, back: 450 },
+          ],
+        },
+      ],
+      steps: [
+        { after: 0, process: 0, action: { ...lasting, hold: 1_000 } },
+        { after: 10, process: 1, action: { ...lasting, abortAfter: 10 } },
+        { after: 30, process: 1, action: { ...lasting, abortAfter: 20 } },
+        { after: 170, process: 1, action: lasting },
       ],
     },
   },

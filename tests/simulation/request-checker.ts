@@ -1,6 +1,7 @@
 /** Checks each request that a process sends to its store, and each answer. */
 import { stallAfter } from '../../src/requests/stall.js';
 import type { Attempt } from '../../src/store.js';
+import { EarlyReleases } from './early-releases.js';
 import { excludes } from './exclusion.js';
 import { type Invariant, Violation } from './invariants.js';
 import type { KnownHolders } from './known-holders.js';
@@ -21,6 +22,7 @@ export class RequestChecker {
   readonly #tokens: TokenHistory;
   readonly #leases: ReadonlySet<TrackedLease>;
   readonly #knownHolders: KnownHolders;
+  readonly #earlyReleases: EarlyReleases;
   /** Requests without an answer so far, and when their process began to wait for it. */
   readonly #inFlight = new Map<Request, { process: SimulatedProcess; since: number }>();
   /** The position in the logs of the servers when a request was sent. */
@@ -41,11 +43,13 @@ export class RequestChecker {
     this.#tokens = tokens;
     this.#leases = leases;
     this.#knownHolders = knownHolders;
+    this.#earlyReleases = new EarlyReleases(timeout);
   }
 
   /** Throws the first violation since the last step. */
   check(): void {
     if (this.#violation) throw this.#violation;
+    this.#earlyReleases.check();
   }
 
   sent(process: SimulatedProcess, request: Request, maxAttempts = Infinity): void {
@@ -67,6 +71,11 @@ export class RequestChecker {
     if (!this.#firstUse.has(token)) this.#firstUse.set(token, since);
     this.#inFlight.set(request, { process, since });
     this.#knownHolders.sent(process, request);
+    this.#earlyReleases.sent(process, request, maxAttempts >= neverReached);
+  }
+
+  failed(process: SimulatedProcess, request: Request): void {
+    this.#earlyReleases.failed(process, request);
   }
 
   /** The core has received the answer or the error of a request. */
@@ -84,6 +93,7 @@ export class RequestChecker {
     const { operation, token, ttl } = request;
     this.#checkRefusal(request, answer);
     this.#knownHolders.answered(process, request, answer, ms);
+    this.#earlyReleases.answered(request, answer);
     // After a refusal, the queue asks again with the same token. That is a new acquire, not a repeated one.
     if (typeof answer === 'object' && !answer.granted) this.#firstUse.delete(token);
     // The core has stopped waiting for an answer that comes later.

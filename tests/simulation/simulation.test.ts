@@ -50,7 +50,7 @@ for (const [title, kind, usual] of [
   });
 }
 
-describe('scripts that once broke an invariant still pass', () => {
+describe('the fixed scripts break no invariant', () => {
   for (const { title, script } of regressions) {
     test(title, async () => {
       await play(makeCore, script);
