@@ -1,6 +1,9 @@
 /**
  * Limits how often the calls with `waitForStore` try a store that is down. Each failed attempt costs errors, events and
  * background releases, so a thousand calls would otherwise keep the processor busy.
+ *
+ * The limit spares a call's first and last tries, and applies only while no shard answers. So hundreds of calls for a
+ * shard that stays down can still delay a call for a recovered shard by half a minute, or use most of a CPU core.
  */
 import { clock } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';

@@ -6,6 +6,9 @@
  * 2. servers that have failed in an earlier attempt
  * 3. servers that came after the last failure, one of which may be the server that failed, after a restart
  * 4. the server that has failed last
+ *
+ * A broken server can still take a retry from a healthy one: if it starts or restarts during the run, if it is much
+ * nearer to the store, or if the connections die silently just before the retry.
  */
 import { clock } from '../base/time/clock.js';
 import { sleepUnlessAborted } from '../base/time/sleep.js';
@@ -54,6 +57,7 @@ export class RetryPause {
     if (pause === 0) return 0;
     this.failure ??= this.#inherit(pause);
     if (this.failure?.attempt !== attempt) {
+      // A short pause is not worth the request.
       const age = pause > tolerance ? await this.#ageInStore() : 0;
       const hasFailedHere = this.failure?.hasFailedHere ?? false;
       this.failure = { attempt, at: clock.monotonic() - age + this.#delayFor(age), hasFailedHere };
@@ -97,7 +101,8 @@ export class RetryPause {
 
   /**
    * The failure that the previous job handed on at a reload. If this server has failed, it gives the others their head
-   * start again, since all servers may have reloaded after the pause had ended.
+   * start again, since all servers may have reloaded after the pause had ended. A failure is handed on only if the old
+   * job is stopped first, and the new one is scheduled on the same store object within a ttl.
    */
   #inherit(pause: number): KnownFailure | undefined {
     const failure = failureHandedOn(this.#plan, this.#records.slot.time);
@@ -109,6 +114,12 @@ export class RetryPause {
   /**
    * How many milliseconds ago the attempt failed, according to the store. 0 if the store fails or cannot tell, or if it
    * has missed this failure and gives the age of an earlier one.
+   *
+   * Memcached cannot tell, nor can a custom store without `retryAfter`. A process that starts then waits for the whole
+   * pause, and the server that has failed may get two more attempts first.
+   *
+   * The store keeps only the job's last failure. So a process that starts may retry late if `job.run` has failed since,
+   * and early if the record of this failure was written late or not at all.
    */
   async #ageInStore(): Promise<number> {
     const age = await ageOfLastFailure(this.#plan).catch(() => Infinity);

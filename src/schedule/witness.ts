@@ -5,6 +5,12 @@
  *
  * - The store has answered in every second since the due time, so no node has failed over.
  * - It still has the witness, a record from before the due time, so it has not restarted empty between two answers.
+ *
+ * So if a task of the backlog fails or is slow, the remaining jobs pause. The witness cannot notice these losses:
+ *
+ * - The store loses only some keys, as through eviction, or when another node of a cluster restarts empty.
+ * - The store fails over or restarts within a second, to data that has the record but lacks newer locks.
+ * - The store loses its data before the record is written, or before a grant in the first second.
  */
 import { randomUUID } from 'node:crypto';
 import { recordLock } from '../base/arguments/names.js';

@@ -1,4 +1,7 @@
-/** A caller that waits for a lock. */
+/**
+ * A caller that waits for a lock. Its `wait` does not run while the machine sleeps, and ignores changes of the system
+ * time. If `wait` is over when a paused process resumes, a call that had found the lock held reports it as held.
+ */
 
 import { onAbort } from '../base/abort.js';
 import { hintsOf } from '../base/connection-hints.js';

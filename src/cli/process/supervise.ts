@@ -75,7 +75,7 @@ export async function supervise(
     await pause(groupDelay);
     // A shell dies of a signal, and does not pass it on. Its child would go on working without the lock.
     const route = await routeOf(status);
-    // If dlock alone was told to end, it stops every process.
+    // If dlock alone was told to end, it stops every process, even a service that a trap has started.
     if (route === 'group' || !signals.isStopped) command.spareFrom(sentAt.get(status) ?? Infinity);
     if (route === 'group') {
       const drained = command.drain(status, guarded.grace(), (pids) =>
@@ -127,7 +127,10 @@ function forwardSignals(
   return async (signal) => routes.get(signal);
 }
 
-/** Resolves when dlock is told to end for the second time, or is told so without the rest of its group. */
+/**
+ * Resolves when dlock is told to end for the second time, or is told so without the rest of its group. A signal within
+ * `groupDelay` of the command's end does not count as a second one.
+ */
 async function untilToldToStopAll(signals: Signals, routeOf: RouteOf): Promise<void> {
   if (!signals.isStopped && (await routeOf(await signals.nextStop())) !== 'group') return;
   await signals.nextStop();

@@ -73,7 +73,9 @@ export class ProcessTree {
 
   /**
    * Processes that start from this time on belong to the tree only as long as their parent does. That spares a service
-   * which a script's trap starts. Once `stop` has sent a signal, no further service is spared.
+   * which a script's trap starts. Once `stop` has sent a signal, no further service is spared. A process that a child of
+   * the command starts after the signal, and does not wait for, looks like such a service, and also runs on without the
+   * lock.
    *
    * @param started in hundredths of a second since Linux booted. NaN spares no process.
    */

@@ -11,7 +11,8 @@
  * - Its acquire is granted after it has stalled.
  *
  * Other leftovers are common on a healthy store, and would slow down the tries beside them: a place in the store's
- * queue, or a prompt grant for a caller whose wait has just ended.
+ * queue, a lock that `acquireAll` gives back, or a prompt grant for a caller whose wait has just ended. A lock with
+ * `minHold` or `after` cannot become a suspect before that time has passed.
  */
 import type { PendingRequests } from '../../base/pending.js';
 import { releaseUntilFree } from '../../base/release-until-free.js';

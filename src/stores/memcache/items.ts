@@ -1,4 +1,11 @@
-/** Reads and writes items in Memcached, by its text protocol (protocol.txt). */
+/**
+ * Reads and writes items in Memcached, by its text protocol (protocol.txt).
+ *
+ * If the application uses the store's connection, too, a reply may belong to another command. A further request then
+ * confirms each grant, renewal and missing lock. It waits for the first reply: in the same packet, a `gets` would make the
+ * client throw more often. A copy of the client would avoid these checks, but `shutdown()` would miss its socket, and a
+ * release could overtake the holder's `noreply` writes.
+ */
 
 import { Exchange, type MemcacheClient, outOfStep, wordsOf } from './exchange.js';
 import { ReopenedConnections } from './reopened.js';

@@ -4,6 +4,9 @@
  *
  * The connections that refuse the statement are destroyed only once another one accepts it. Until then, the application
  * may need them for reading, and the server may refuse new logins.
+ *
+ * A search goes on after its caller has given up. If a login takes longer than `longestTry`, a pool of mariadb needs a
+ * second search.
  */
 import { clock } from '../../base/time/clock.js';
 import { isReadOnly } from './errors.js';
