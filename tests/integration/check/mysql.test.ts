@@ -166,9 +166,9 @@ describe('the server', async () => {
     await assertFinds(otherUrl, { durability: /innodb_flush_log_at_trx_commit = 0/ });
   });
 
-  for (const [when, readingsBefore, expected] of [
-    ['before the check', 0, {}],
-    ['during the check', 1, { unsteady: /replica/ }],
+  for (const [when, readingsBefore] of [
+    ['before the check', 0],
+    ['during the check', 1],
   ] as const) {
     test(`has become read-only, and the address moves to the next primary ${when}`, async () => {
       const servers = [other];
@@ -184,7 +184,7 @@ describe('the server', async () => {
       await using pool = poolAt(withPort(url.replace('root', 'app'), proxy));
       await pool.query('DO 0');
       await run(otherUrl, 'SET GLOBAL read_only = 1');
-      const all = { ...oneConnection, ...hiddenRole, ...expected };
+      const all = { ...oneConnection, ...hiddenRole, unsteady: /replica/ };
       const { location } = await assertFinds(new MysqlStore(pool), all);
       assert.equal(location, (await assertFinds(url, {})).location);
     });
