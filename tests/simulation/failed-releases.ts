@@ -17,13 +17,18 @@ interface Start {
   readonly position: number;
 }
 
+interface Release {
+  readonly isInFlight: boolean;
+}
+
 export class FailedReleases {
   readonly #world: World;
   readonly #servers: Servers;
   readonly #tokens: TokenHistory;
   readonly #failed = new Map<string, SimulatedProcess>();
-  readonly #late = new Map<string, SimulatedProcess>();
-  readonly #released = new Set<string>();
+  readonly #releases = new Map<string, readonly Release[]>();
+  /** The late grants, each with the releases that were sent before it arrived. */
+  readonly #late = new Map<string, { by: SimulatedProcess; earlier: readonly Release[] }>();
   readonly #starts = new WeakMap<Call, Start>();
 
   constructor(world: World, servers: Servers, tokens: TokenHistory) {
@@ -32,13 +37,18 @@ export class FailedReleases {
     this.#tokens = tokens;
   }
 
-  sent({ operation, token }: Request): void {
-    if (operation === 'release') this.#released.add(token);
+  sent({ operation, token }: Request, answer: Promise<unknown>): void {
+    if (operation !== 'release') return;
+    const release = { isInFlight: true };
+    this.#releases.set(token, [...(this.#releases.get(token) ?? []), release]);
+    const settle = () => Object.assign(release, { isInFlight: false });
+    answer.then(settle, settle);
   }
 
   /** An acquire was granted after it had stalled. */
   grantedLate(process: SimulatedProcess, { token }: Request): void {
-    if (this.#released.has(token)) this.#late.set(token, process);
+    const earlier = this.#releases.get(token);
+    if (earlier) this.#late.set(token, { by: process, earlier });
   }
 
   failed(process: SimulatedProcess, { operation, token }: Request): void {
@@ -47,16 +57,18 @@ export class FailedReleases {
 
   /** @param isUnderWay whether an aborted attempt still awaits its answer, which docs/guarantees.md excepts. */
   began(call: Call, isUnderWay: (token: string) => boolean): void {
-    const ownOf = (tokens: Map<string, SimulatedProcess>) =>
-      [...tokens].flatMap(([token, by]) =>
-        by === call.process && !isUnderWay(token) ? token : [],
-      );
-    const [failed, late] = [ownOf(this.#failed), ownOf(this.#late)];
+    const failed = [...this.#failed].flatMap(([token, by]) =>
+      by === call.process && !isUnderWay(token) ? token : [],
+    );
+    // The call may share an earlier release that is still in flight, and that has overtaken the acquire.
+    const late = [...this.#late].flatMap(([token, { by, earlier }]) =>
+      by === call.process && !earlier.some(({ isInFlight }) => isInFlight) ? token : [],
+    );
     this.#starts.set(call, { failed, late, position: this.#servers.at(0).log.length });
     if (failed.length > 0) this.#world.log('call after a failed release', call.process.name);
   }
 
-  /** Leaves out quorums, waits without `waitForStore` and late requests, for which docs/guarantees.md has exceptions. */
+  /** Leaves out the exceptions of docs/guarantees.md: quorums, waits without `waitForStore`, and unnoticed late requests. */
   reportedHeld(call: Call, name: string): void {
     const { process, queue, waitForStore, what } = call;
     const isPlainWait = (queue !== undefined || what === 'acquireAll') && !waitForStore;

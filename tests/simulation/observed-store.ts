@@ -76,7 +76,7 @@ export class ObservedStore implements LockStore {
   async #observe<T extends Attempt | boolean>(request: Request, asked: Promise<T>): Promise<T> {
     const sent = this.#process.monotonic();
     this.#checker.requests.sent(this.#process, request, this.maxAttemptsInFlight);
-    this.#checker.failedReleases.sent(request);
+    this.#checker.failedReleases.sent(request, asked);
     asked.catch(() => {
       this.#checker.requests.failed(this.#process, request);
       this.#checker.failedReleases.failed(this.#process, request);

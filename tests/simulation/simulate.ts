@@ -58,9 +58,9 @@ ${stopsAtFirst ? '' : await story(makeCore, counterexample[0])}`
   return { runs: numRuns, failure, error, figures };
 }
 
-/** Every event of a run, one a line, and the script itself. */
+/** Every event of a run, one a line, then the violation if there was one, and the script itself. */
 export async function story(makeCore: MakeCore, script: AnyScript): Promise<string> {
   const lines: string[] = [];
-  await play(makeCore, script, (line) => lines.push(line)).catch(() => {});
+  await play(makeCore, script, (line) => lines.push(line)).catch((error) => lines.push(`${error}`));
   return [...lines, '', JSON.stringify(script)].join('\n');
 }
