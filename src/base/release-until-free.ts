@@ -5,8 +5,8 @@ import { clock, idlePause } from './time/clock.js';
 import { growingPauses } from './time/pauses.js';
 import { Sleep } from './time/sleep.js';
 
-/** A request that may hold its lock, or may take it later, although no caller has the lease. */
-export interface AbandonedRequest {
+/** What must be known of a leftover, or of a vote in a quorum. */
+interface ReleaseTerms {
   readonly acquires: PendingRequests;
   /** After how many milliseconds the lock has expired by itself. */
   readonly ttl: number;
@@ -28,8 +28,8 @@ const shortestPause = 50;
  * Without an answer, it stops once the lock has expired by itself. If a client queues an acquire for longer than a ttl,
  * the releases pause, and begin again when that acquire has ended.
  */
-export async function releaseUntilFree(request: AbandonedRequest): Promise<void> {
-  const { acquires, ttl, longestPause, release } = request;
+export async function releaseUntilFree(terms: ReleaseTerms): Promise<void> {
+  const { acquires, ttl, longestPause, release } = terms;
   const begun = clock.monotonic();
   const settled = acquires.settled();
   // With `Promise.race`, each pause would leave a listener on `settled`, for as long as the acquire hangs.

@@ -1,5 +1,5 @@
 /**
- * How far a request has come in asking for its lock.
+ * The state of a request for a lock.
  *
  * - `unsent`: no acquire has been sent. The token may still be an heir, for which a release reserves the lock.
  * - `asking`: an acquire is in flight.

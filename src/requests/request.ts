@@ -178,7 +178,7 @@ export class LockRequest implements Lock {
     return this.phase !== 'unsent' && this.phase !== 'refused';
   }
 
-  /** Whether a request has failed or was aborted, even if its repetition has succeeded. */
+  /** Whether an acquire is unanswered, or a request has failed or was aborted, even if its repetition has succeeded. */
   get hasFailed(): boolean {
     return this.#hasFailed || !this.acquires.isAnswered;
   }

@@ -18,8 +18,8 @@ class Throttle {
   readonly lifted: AbortSignal = this.#end.signal;
   #retriedAt = -Infinity;
 
-  /** Returns false if another call has just had its turn. */
-  takeTurn(): boolean {
+  /** Returns false if another call has just retried. */
+  claimRetry(): boolean {
     // The clock goes back when a test stops following fake timers.
     const isTooSoon = Math.abs(clock.monotonic() - this.#retriedAt) < retryInterval;
     if (isTooSoon && !this.lifted.aborted) return false;

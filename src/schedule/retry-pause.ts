@@ -115,8 +115,8 @@ export class RetryPause {
    * How many milliseconds ago the attempt failed, according to the store. 0 if the store fails or cannot tell, or if it
    * has missed this failure and gives the age of an earlier one.
    *
-   * Memcached cannot tell, nor can a custom store without `retryAfter`. A process that starts then waits for the whole
-   * pause, and the server that has failed may get two more attempts first.
+   * Memcached cannot tell, nor can a custom store without `retryAfter`. On these stores, a new process waits for the
+   * whole pause, and the server that has failed may get two more attempts first.
    *
    * The store keeps only the job's last failure. So a process that starts may retry late if `job.run` has failed since,
    * and early if the record of this failure was written late or not at all.

@@ -1,4 +1,7 @@
-/** What a local queue knows about its lock. A wait that runs out reports "held" only on this evidence. */
+/**
+ * What a local queue knows about its lock. A wait that runs out reports "held" only on this evidence, or if leases of
+ * this process fill the lock.
+ */
 import { type Moment, now } from '../base/time/clock.js';
 import { doubtFromNow, releaseSuspects } from '../requests/leftovers/suspects.js';
 import type { Lock } from '../requests/request.js';

@@ -21,7 +21,7 @@ export function whyUnserved(
   grantedAt: Moment,
   request: LockRequest | undefined,
 ): Error {
-  // Until a request is sent, it waits for admission, and the answers for other locks bring its turn nearer.
+  // Until a request is sent, it waits for admission, and the answers for other locks bring that nearer.
   const sentAt = request?.isSent ? request.sentAt : Infinity;
   // Not `now()`: while the event loop is blocked, the store's answers stay unread.
   const silence = since + wait - Math.max(grantedAt, Math.min(sentAt, lastAnswerOf(store)));

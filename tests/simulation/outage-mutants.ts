@@ -65,7 +65,7 @@ export const outageMutants: readonly Mutant[] = [
   {
     name: 'a wait through an outage takes a failed request for another holder',
     file: 'api/acquire.ts',
-    text: '!(isInDoubt || hasUnreleased(lock))',
+    text: '!(hasMetNoHolder || hasUnreleased(lock))',
     replacement: 'true',
   },
   {

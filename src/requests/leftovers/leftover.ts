@@ -3,16 +3,16 @@
  * releases it in the background, and decides whether it is a *suspect*: a possible cause of a refusal. `suspects.ts` says
  * what a refused call does about suspects.
  *
- * A leftover is a suspect while it counts as unreleased, and `mayHoldLock`. It counts as unreleased from any of these
+ * A leftover is a suspect while it is *unreleased* and `mayCauseRefusal` is true. It is unreleased from any of these
  * events until the store answers a release:
  *
  * - It is given back after a failure, an abort, or a grant that came too late.
  * - One of its releases fails.
  * - Its acquire is granted after it has stalled.
  *
- * Other leftovers are common on a healthy store, and would slow down the tries beside them: a place in the store's
- * queue, a lock that `acquireAll` gives back, or a prompt grant for a caller whose wait has just ended. A lock with
- * `minHold` or `after` cannot become a suspect before that time has passed.
+ * Some leftovers are common on a healthy store, and as suspects would slow down the tries beside them: a place in the
+ * store's queue, a lock that `acquireAll` gives back, or a prompt grant for a caller whose wait has just ended. These
+ * count only once a release has failed. A lock with `minHold` or `after` does not count before that time has passed.
  */
 import type { PendingRequests } from '../../base/pending.js';
 import { releaseUntilFree } from '../../base/release-until-free.js';
@@ -41,7 +41,10 @@ interface Request {
 export interface GiveBackOptions {
   /** For how many milliseconds the lock must stay taken first. Default: 0. */
   readonly after?: number;
-  /** Whether the grant took so long that it counts as a failure. Default: false. */
+  /**
+   * Whether the grant counts as a failure, because it came after the lease's deadline, or was a `slowGrant` in a local
+   * queue. Default: false.
+   */
   readonly isTooLate?: boolean;
 }
 
@@ -59,7 +62,7 @@ export class Leftover implements Unreleased {
    * An acquire in flight counts only once its answer is overdue. On a healthy store, an aborted try would otherwise make
    * the tries beside it take longer, so that they miss their own deadlines and become suspects, too.
    */
-  get mayHoldLock(): boolean {
+  get mayCauseRefusal(): boolean {
     const { phase, lastSentAt, timeout } = this.request;
     switch (phase) {
       case 'refused':

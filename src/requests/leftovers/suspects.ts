@@ -3,10 +3,13 @@
  * are suspects. After an outage, their next background release is seconds away, so a refused call releases them at once:
  *
  * - A try awaits the releases, and asks once more, all within its time limit (`try` in `request.ts`).
- * - A wait goes on meanwhile, and takes the refusal for no proof of a holder (`waiting/evidence.ts`). If it runs out in
- *   doubt, it still reports "held", except with `waitForStore` (`nullUnlessInDoubt` in `api/acquire.ts`).
- * - The joint tries of `acquireAll`, and the attempt of `once` on its period, release no suspects. If one may have
- *   caused their refusal, the call goes on with a try or a wait.
+ * - A wait goes on meanwhile, and does not count the refusal as proof that the lock is held (`waiting/evidence.ts`). If
+ *   it runs out in doubt, it still reports "held".
+ * - With `waitForStore`, a call ends with an error instead of "held" if it is in doubt, or if any leftover of its lock
+ *   is unreleased (`nullUnlessInDoubt` in `api/acquire.ts`).
+ * - The attempt of `once` on its period releases no suspects. If it is in doubt, the call goes on with a try or a wait.
+ * - Nor do the joint tries of `acquireAll`: after a refusal, the call takes one lock at a time. It also releases its own
+ *   earlier attempts before it reports "held" (`api/all/later-lock.ts`).
  *
  * "After an outage" in docs/guarantees.md lists the cases in which a call is told "held" nevertheless.
  */
@@ -22,7 +25,7 @@ interface Lock {
 /** A `Leftover` that has failed, and whose release the store has not answered. */
 export interface Unreleased {
   readonly request: Lock & { readonly phase: Phase };
-  readonly mayHoldLock: boolean;
+  readonly mayCauseRefusal: boolean;
   release(timer: TimerKind): Promise<boolean>;
 }
 
@@ -67,7 +70,7 @@ function suspectsOf({ store, name }: Lock): Unreleased[] {
   const suspects: Unreleased[] = [];
   for (const registry of registries) {
     for (const leftover of registry.get(store)?.get(name) ?? []) {
-      if (leftover.mayHoldLock && suspects.push(leftover) === mostSuspects) return suspects;
+      if (leftover.mayCauseRefusal && suspects.push(leftover) === mostSuspects) return suspects;
     }
   }
   return suspects;
@@ -79,7 +82,8 @@ function suspectsOf({ store, name }: Lock): Unreleased[] {
  */
 export function doubtFromNow(lock: Lock): () => boolean {
   const earlier = suspectsOf(lock);
-  return () => earlier.some(({ mayHoldLock }) => mayHoldLock) || suspectsOf(lock).length > 0;
+  return () =>
+    earlier.some(({ mayCauseRefusal }) => mayCauseRefusal) || suspectsOf(lock).length > 0;
 }
 
 /** The releases that `releaseSuspects` has in flight on each store. The callers of a lock share them. */

@@ -5,8 +5,8 @@
  * A token may ask for a lock several times, and a release or an extension changes whatever its token holds when it
  * arrives. So no vote counts while an earlier request of its token may still remove or shorten it.
  *
- * If the reply to a release is lost, the member repeats that release in the background. The core repeats it, too, only
- * if the answers of all members decide nothing, so that the quorum throws.
+ * If the reply to a release is lost, the member repeats that release in the background. If the members' answers
+ * decide nothing, the quorum throws, and the core also repeats the release.
  */
 
 import { defaults } from '../../base/arguments/defaults.js';

@@ -2,9 +2,9 @@
  * When to ask for a lock that another library holds, such as redlock. Its release notifies nobody, so a process polls
  * although it watches the lock. All times are in milliseconds, by the monotonic clock.
  *
- * The refusal's `holder` shows such a library. A shorter `retryAfter` could not do that job, since `once`, the history of
- * a job and the event `refused` read it as the remaining life. A release is usually noticed within `longestPause`. That
- * can take three seconds after a long hold, or if Dlock had handed the lease over.
+ * The refusal's `holder` tells whether another library holds the lock. A shorter `retryAfter` could not do that job, since
+ * `once`, the history of a job and the event `refused` read it as the remaining life. A release is usually noticed within
+ * `longestPause`. That can take three seconds after a long hold, or if Dlock had handed the lease over.
  */
 
 import { clock } from '../../base/time/clock.js';

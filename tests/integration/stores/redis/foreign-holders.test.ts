@@ -59,7 +59,7 @@ test('a done period, a broken lock, a shared lock and a reservation are not fore
   }
 });
 
-test('a lease has the mark of format version 5, and is not foreign, even during its minHold', async () => {
+test('a lease has a token that ends in d10c, and is not foreign, even during its minHold', async () => {
   const store = new RedisStore(client, { prefix: '', ttl: '10m' });
   const lease = await acquire(store, randomUUID(), { minHold: '10m' });
   assert.match(lease.token, /^[0-9a-f]{28}d10c$/);
