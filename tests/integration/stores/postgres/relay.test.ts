@@ -183,7 +183,7 @@ describe('postgres: a lock that changes hands within a process', () => {
   test('stays held if the statement fails; then the release and the request fail, too', async () => {
     await hold('failing');
     await using failing = openStore(async (statement, send) => {
-      if (statement.text.includes('SET token = asked.heir')) throw new Error('broken');
+      if (statement.text.includes('SET token = asked.successor')) throw new Error('broken');
       return send(statement);
     });
     const released = failing.store.release('failing', thief);
