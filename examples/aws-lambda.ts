@@ -5,6 +5,9 @@
  *
  * Lambda repeats a call that throws or dies, but only twice. Set an on-failure destination to learn of a lost hour.
  *
+ * If DynamoDB stops answering after the lock was granted, recording the hour or releasing the lock can outlast the
+ * function's time limit. Lambda then ends the call, and the lock expires before Lambda repeats it.
+ *
  * The locks are in DynamoDB, which a Lambda function can reach without a VPC. With any other store, the rest stays the
  * same.
  */
@@ -27,8 +30,8 @@ export interface Context {
 
 export async function handler({ time }: ScheduledEvent, context: Context): Promise<string> {
   const left = context.getRemainingTimeInMillis();
-  // Stops the work a second before Lambda ends the call, so that there is time to release the lock.
-  const deadline = AbortSignal.timeout(Math.max(left - 1_000, 0));
+  // Stops the work two seconds before Lambda ends the call, which leaves time for the release and for `settled`.
+  const deadline = AbortSignal.timeout(Math.max(left - 2_000, 0));
   // If the machine dies, the lock must be free before Lambda repeats the call a minute later.
   const options = { ttl: '20s', signal: deadline };
   try {
@@ -58,5 +61,5 @@ async function work(time: string, lease: Lease, deadline: AbortSignal): Promise<
   // After a freeze, `assertHeld` checks the clock, and throws even if no timer has fired yet.
   lease.assertHeld();
   const Item = { hour: { S: time }, orders: { S: orders } };
-  await client.putItem({ TableName: 'orders', Item });
+  await client.putItem({ TableName: 'orders', Item }, { abortSignal: signal });
 }

@@ -9,12 +9,19 @@ import { acquire } from '../../src/api/acquire.js';
 import { periodLock } from '../../src/base/arguments/names.js';
 import { DynamoStore } from '../../src/stores/dynamodb/index.js';
 import { eventually } from '../../src/testing/fixture.js';
-import { startProxy } from '../../tests/support/proxy/proxy.js';
+import { passOn, startProxy } from '../../tests/support/proxy/proxy.js';
 import { localConfig, startDynamodb } from '../../tests/support/servers/dynamodb.js';
 import { ended, forkWorker } from '../../tests/support/workers.js';
 
 const server = await startDynamodb();
-const proxy = await startProxy(server.port);
+/** While set, DynamoDB's answer to a write of the orders is lost. */
+let writesHang = false;
+const proxy = await startProxy(server.port, (link) => {
+  link.client.on('data', (bytes) => {
+    if (writesHang && bytes.includes('"TableName":"orders"')) link.server.unpipe();
+  });
+  passOn(link);
+});
 const client = new DynamoDB(localConfig(server.port));
 const store = new DynamoStore(client);
 await client.createTable({
@@ -55,6 +62,7 @@ after(() => {
 
 afterEach(async () => {
   answer = undefined;
+  writesHang = false;
   pending.length = 0;
   // A killed machine leaves its lock behind.
   await client.deleteItem({ TableName: 'dlock_locks', Key: { name: { S: 'import' } } });
@@ -69,9 +77,9 @@ async function startMachine() {
   after(() => machine.kill('SIGKILL'));
   await once(machine, 'message');
   return {
-    /** Calls the handler with the longest time limit that Lambda allows. */
-    async call(time: string): Promise<string> {
-      machine.send({ time, limit: 900_000 });
+    /** Calls the handler with a time limit, by default the longest that Lambda allows. */
+    async call(time: string, limit = 900_000): Promise<string> {
+      machine.send({ time, limit });
       const [result] = await once(machine, 'message');
       return result;
     },
@@ -161,4 +169,15 @@ test('an error page of the source is not stored, and the hour is not marked as d
   answer = 'of twelve';
   assert.equal(await machine.call(time), 'imported');
   assert.equal(await imported(time), 'of twelve');
+});
+
+test('the deadline ends a write that gets no answer, and the repetition imports the hour', {
+  timeout: 60_000,
+}, async () => {
+  const time = '2026-11-24T13:00:00Z';
+  const machine = await startMachine();
+  [answer, writesHang] = ['of thirteen', true];
+  assert.equal(await machine.call(time, 8_000), 'AbortError: Request aborted');
+  writesHang = false;
+  assert.equal(await machine.call(time), 'imported');
 });
