@@ -13,7 +13,8 @@ export interface Accounts {
 
 /**
  * Transfers `amount` cents. The transfer is half done if the second write fails, or if the process dies or loses a lock
- * between the two writes. To repair that, keep a journal.
+ * between the two writes. To repair that, keep a journal. If `write` can fail after it has written, as in a timeout,
+ * even an error of the first write can mean that money has moved.
  */
 export async function transfer(
   store: LockStore,
@@ -34,5 +35,8 @@ export async function transfer(
   // If the receiver is unknown, this fails before any money is taken.
   await accounts.read(to);
   await add(from, -amount);
-  await add(to, amount);
+  await add(to, amount).catch((cause) => {
+    const half = `${amount} cents have left account ${from}, but may not have reached account ${to}`;
+    throw new Error(`${half}. Do not repeat the transfer`, { cause });
+  });
 }

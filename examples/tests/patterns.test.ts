@@ -84,6 +84,17 @@ describe('transfers between accounts', () => {
     assert.deepEqual(Object.fromEntries(balances), { 1: 100, 2: 100 });
   });
 
+  test('if the second write fails, the error says that money has left the sender', async () => {
+    const { balances, accounts } = open();
+    const [store] = twoStores();
+    const cause = new Error('the service is down');
+    const write: Accounts['write'] = (account, ...rest) =>
+      account === '2' ? Promise.reject(cause) : accounts.write(account, ...rest);
+    const half = transfer(store, { ...accounts, write }, { from: '1', to: '2', amount: 30 });
+    await assert.rejects(half, { message: /^30 cents have left account 1, but /, cause });
+    assert.deepEqual(Object.fromEntries(balances), { 1: 70, 2: 100 });
+  });
+
   test('no money is taken if the receiver is unknown', async () => {
     const { balances, accounts } = open();
     const [store] = twoStores();
