@@ -12,7 +12,7 @@ import { localConfig, startDynamodb } from '../../support/servers/dynamodb.js';
 import { startMongodb, withoutMongodb } from '../../support/servers/mongodb.js';
 import { sharedPostgres } from '../../support/servers/postgres.js';
 import { startMysql, startRedis } from '../../support/servers.js';
-import { Project } from './reader.js';
+import { edited, Project } from './reader.js';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 
@@ -69,7 +69,8 @@ const surroundings: Record<string, (example: string) => string> = {
     const work = [locked(store, 'import', () => runImport(shutdown.signal))];
     ${example}`,
   subscribe: (example) => `${opened}
-    const log = { error: (entry: object) => console.log('at work') };
+    // pino logs the message and the cause of an error only under the key err.
+    const log = { error: (entry: { lock: string; err: Error }) => console.log('at work', entry.err.message) };
     ${example}
     const lease = await acquire(store, 'lost', { maxHold: '1s' });
     await acquire(store, 'lost').then((next) => next.release());
@@ -219,4 +220,19 @@ describe('an example does its work, and lets the process end', () => {
       assert.match(program.printed(), name === 'testStore' ? /pass [1-9]/ : /at work/);
     });
   }
+});
+
+test('the example of schedule exits before Kubernetes would kill it, although Redis is frozen', async () => {
+  await using frozen = await startRedis();
+  using own = new Project({ DLOCK_STORE: frozen.url });
+  const hanging =
+    "runImport(signal, time).then(() => new Promise((end) => signal.addEventListener('abort', end)))";
+  const code = edited(programOf('schedule'), 'runImport(signal, time)', hanging);
+  // Fails if the example has no such limit. The shorter one only saves time.
+  await own.save('job.mjs', head + edited(code, '28_000', '1_000'));
+  const job = own.start('job.mjs');
+  await job.says('at work');
+  await frozen.freeze();
+  job.kill('SIGTERM');
+  assert.equal(await job.exitCode(), 1);
 });
