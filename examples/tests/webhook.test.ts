@@ -1,6 +1,9 @@
 /** The recipe for webhooks of docs/requests.md, added to the server of that page. */
 import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { test } from 'node:test';
+import { execa } from 'execa';
 import { eventually } from '../../src/testing/fixture.js';
 import { edited, Project, shown } from '../../tests/integration/docs/reader.js';
 import { onFreePort } from '../../tests/support/servers/ports.js';
@@ -19,7 +22,8 @@ async function startServer(project: Project, { work = placeholder, ttl = '30s' }
   const printing = `(console.log('began', id), ${work}).then(() => console.log('processed', id))`;
   let code = edited(program, placeholder, printing);
   // A busy machine can exceed the short timeout.
-  code = edited(code, "timeout: '500ms'", `timeout: '5s', ttl: '${ttl}'`);
+  code = edited(code, "timeout: '500ms'", "timeout: '5s'");
+  code = edited(code, "ttl: '8s'", `ttl: '${ttl}'`);
   code = edited(code, 'listen(3000', `listen(${port}, '127.0.0.1'`);
   await project.save(`${port}.mjs`, code);
   const server = project.start(`${port}.mjs`);
@@ -104,4 +108,26 @@ test('an event whose id is missing, empty or not a string is not accepted', asyn
     assert.equal(await server.deliver(id), 500, JSON.stringify(id));
   }
   assert.deepEqual(await server.stop(), []);
+});
+
+test('if Redis dies during the work, the route answers when the lease ends', async () => {
+  await using redis = await startRedis();
+  using project = new Project({ DLOCK_STORE: redis.url }, 'examples');
+  const work = "new Promise((finish) => process.once('SIGUSR2', finish))";
+  const server = await startServer(project, { work, ttl: '8s' });
+  const reply = server.deliver('evt_a');
+  await server.says('began evt_a');
+  await redis.kill();
+  server.kill('SIGUSR2');
+  assert.ok([500, 503].includes(await reply));
+  await server.says('The work was done');
+});
+
+test('the server and the recipe compile as strict TypeScript', async () => {
+  using project = new Project({}, 'examples');
+  await writeFile(join(project.folder, 'server.mts'), program);
+  const config = { extends: '../../tsconfig.json', include: ['server.mts'], exclude: [] };
+  await writeFile(join(project.folder, 'tsconfig.json'), JSON.stringify(config));
+  const compiler = await execa('tsc', ['-p', project.folder], { preferLocal: true, reject: false });
+  assert.deepEqual([compiler.stdout, compiler.exitCode], ['', 0]);
 });
