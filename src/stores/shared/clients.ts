@@ -56,7 +56,11 @@ const marks: Marks = [
     'evalRo',
     'createScript',
   ],
-  ['Bun; pass (command, args) => redis.send(command, args) to RedisStore', 'send', 'hmget'],
+  [
+    'Bun; pass (command, args) => redis.send(command, args) to RedisStore, and set maxRetries: 2 ** 32 - 1 in the client',
+    'send',
+    'hmget',
+  ],
   ['mysql2', 'query', 'execute', 'promise'],
   ['mysql2/promise or mariadb', 'query', 'execute', 'end'],
   ['memcache-client', 'xsend', 'gets'],
