@@ -51,6 +51,7 @@ const nightly = [
   'tests/integration/stores/redis/clients.test.ts',
   'tests/integration/stores/redis/frozen-node.test.ts',
   'tests/integration/stores/shared/client-settings.test.ts',
+  'tests/package/bun.test.ts',
   'tests/package/client-versions.test.ts',
   // Cases that other files run on a simpler server, or through the library instead of the command.
   'tests/integration/compatibility/rolling-update.test.ts',

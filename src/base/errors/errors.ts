@@ -81,6 +81,8 @@ export type Operation = 'acquire' | 'extend' | 'release';
 /**
  * `ERR_DLOCK_STORE`: the store could not be reached, rejected the request, or took too long, so that the outcome may be
  * unknown. `cause` is the error of the store's client. It never means that somebody else holds the lock.
+ *
+ * If several callers wait for one lock, each gets its own error, with its own stack and the same `cause`.
  */
 export class StoreError extends DlockError {
   static {
@@ -104,7 +106,12 @@ export class StoreError extends DlockError {
  */
 export type LossReason = 'expired' | 'not-ours' | 'max-hold';
 
-/** `ERR_DLOCK_LEASE_LOST`: the lease is no longer held, and never will be again. */
+/**
+ * `ERR_DLOCK_LEASE_LOST`: the lease is no longer held, and never will be again.
+ *
+ * All calls on a lost lease throw the same error, which is also the reason of its `signal`, unless that has aborted
+ * earlier. `once` and `recordIn` throw an error of their own if the store refuses to record the period.
+ */
 export class LeaseLostError extends DlockError {
   static {
     brand(this, 'LeaseLostError');

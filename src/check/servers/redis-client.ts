@@ -54,7 +54,7 @@ function readNodeRedis({ client: given, prefix }: Server, timeout: number): Clie
         [
           !options,
           'settings-unread',
-          'The check cannot see the options of a sentinel or a pool of node-redis. Compare them with "Client settings" in the manual, above all highWaterMark.',
+          'The check cannot see the options of a sentinel or a pool of node-redis. Compare them with docs/stores/redis-clients.md in dlock-js, above all highWaterMark.',
         ],
         [
           options?.socket?.reconnectStrategy === false,
