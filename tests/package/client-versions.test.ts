@@ -1,4 +1,4 @@
-/** The installed package with the oldest version of each client that the manual names, and `openStore` on each runtime. */
+/** The installed package with the oldest version of each client that the manual names, with mongodb 8, and `openStore` on each runtime. */
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
 import { execa } from 'execa';
@@ -10,7 +10,7 @@ import { startCluster } from '../support/servers/cluster.js';
 import { withoutMongodb as skip } from '../support/servers/mongodb.js';
 import { startPostgres } from '../support/servers/postgres.js';
 import { startRedis } from '../support/servers.js';
-import { Consumer, runtimes, testedVersions } from './consumer.js';
+import { Consumer, nodeOf, runtimes, testedVersions } from './consumer.js';
 
 const oldest = {
   '@aws-sdk/client-dynamodb': '3.521.0',
@@ -62,6 +62,29 @@ test('the oldest clients', { skip }, async (t) => {
       async () => (await admin.query(waiting)).rows.length === 0,
     ).finally(() => admin.end());
   });
+});
+
+// It needs a newer Node.js than the other tests do.
+test("mongodb 8 takes locks through openStore, and as the application's client", {
+  skip,
+}, async () => {
+  await using consumer = await Consumer.create({ mongodb: '^8' });
+  await consumer.add('package/consumers/opened.mjs', 'opened.mjs');
+  await consumer.write(
+    'mongodb.mjs',
+    `import { indexes, MongoStore } from 'dlock-js/mongodb';
+    import { MongoClient } from 'mongodb';
+    import { useByTwo } from './opened.mjs';
+    const client = new MongoClient(process.argv[2]);
+    const locks = client.db().collection('own_locks');
+    await locks.createIndexes(indexes());
+    await useByTwo(new MongoStore(locks), new MongoStore(locks));
+    await client.close();
+    console.log('own client');`,
+  );
+  const args = urls.filter((url) => url.startsWith('mongodb:'));
+  const printed = await consumer.run('mongodb.mjs', { runtime: await nodeOf('24'), args });
+  assert.equal(printed, 'mongodb\nown client');
 });
 
 for (const redis of ['4.0.0', '4.7.1', '5.0.0']) {

@@ -41,6 +41,7 @@ export const releases = {
   '1.4.0': { commit: 'e9160d1', stores: indexFiles },
   '1.5.0': { commit: 'd0ea34d', stores: indexFiles },
   '1.6.0': { commit: 'e0237c7', stores: indexFiles },
+  '1.7.0': { commit: '5c1cad1', stores: indexFiles },
 };
 
 /** Undefined if the git history does not contain it. In CI, that is an error. */
