@@ -13,9 +13,11 @@ const recipeWith = (part: string) =>
   blocks.find(({ code }) => code.includes(part))?.code ?? assert.fail(`no recipe has ${part}`);
 
 test('Sentry gets each failure once, with the trace and the breadcrumbs of its own run', async () => {
+  const sentryImport = "import * as Sentry from '@sentry/node';";
   await consumer.write(
     'sentry.mjs',
     `import { once } from 'node:events';
+    ${sentryImport}
     import { MemoryStore } from 'dlock-js/memory';
     import { schedule } from 'dlock-js/schedule';
 
@@ -34,9 +36,12 @@ test('Sentry gets each failure once, with the trace and the breadcrumbs of its o
       await once(signal, 'abort');
       throw signal.reason;
     }
-    ${recipeWith('Sentry').replace("'0 * * * *'", "'4s'")}
-    await third;
-    await job.stop();
+    // Without the recipe, all runs would continue this trace.
+    await Sentry.continueTrace({ sentryTrace: 'a'.repeat(32) + '-' + 'b'.repeat(16) }, async () => {
+      ${recipeWith('Sentry').replace(sentryImport, '').replace("'0 * * * *'", "'4s'")}
+      await third;
+      await job.stop();
+    });
     await Sentry.flush();
     const summary = ([, { exception, breadcrumbs = [], contexts }]) => ({
       error: exception.values.at(-1).value,

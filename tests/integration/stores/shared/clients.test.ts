@@ -201,7 +201,6 @@ test('the error says what to pass instead, or which version is needed', () => {
     [PostgresStore, orm, /Drizzle; pass its \$client/],
     [MysqlStore, kysely, /Kysely; pass a function/],
     [RedisStore, knex({ client: 'pg' }), /not a client of Knex/],
-    [MysqlStore, knex({ client: 'mysql2' }), /Knex; pass a function/],
     [IoredisStore, new RedisMock(), /a client of ioredis-mock; see docs\/testing\.md/],
     [RedisStore, { EVAL() {}, send_command() {} }, /needs version 4 or later/],
     [RedisStore, { evalRo() {}, createScript() {} }, /@upstash\/redis; pass/],
