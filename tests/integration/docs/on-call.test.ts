@@ -11,7 +11,8 @@ import { startRedis } from '../../support/servers.js';
 import { assertPrinted, Project, shown } from './reader.js';
 
 const [live, onCall] = ['docs/production.md', 'docs/on-call.md'];
-const urlOn = (page: string) => /^export DLOCK_STORE='(.*)'$/m.exec(shown(page, 'sh').join())?.[1];
+const urlOn = (page: string) =>
+  /^export DLOCK_STORE='(.*)'$/m.exec(shown(page, 'sh').join(''))?.[1];
 
 const [[logging], [program]] = [shown(live, 'js'), shown('docs/jobs.md', 'js')];
 const worker = `${logging}${program}`
