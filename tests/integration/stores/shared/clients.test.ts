@@ -169,6 +169,11 @@ for (const [name, [client, hint]] of Object.entries(refused)) {
   });
 }
 
+test('MysqlStore: a query function may have members of a client', () => {
+  const query = Object.assign(async () => [], { query() {}, execute() {} });
+  assert.doesNotThrow(() => new MysqlStore(query));
+});
+
 test('MysqlStore: a cluster of mysql2 is rejected', () => {
   // With newer versions of mysql2, the message names its class.
   assert.throws(
