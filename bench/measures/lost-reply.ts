@@ -66,9 +66,11 @@ async function lose(contestant: Contestant, { addresses }: Bench): Promise<strin
     const outcome = await Promise.race([call, sleep(patience, undefined)]);
     if (!outcome) return ['nothing', `> ${patience}`, `> ${patience}`];
     const { granted, error, took } = outcome;
-    // The same grant: what was an orphan has found its owner.
-    if (granted && (await watch.read()) === orphan) return ['the lease', number(took), 'none'];
-    while ((await watch.read()) === orphan) await sleep(5);
+    // A repeated attempt may lengthen the grant. After its expiry, the same token stands for a new one.
+    const isSameGrant = async () =>
+      (await watch.read()).holder === orphan.holder && Date.now() < orphan.end;
+    if (granted && (await isSameGrant())) return ['the lease', number(took), 'none'];
+    while (await isSameGrant()) await sleep(5);
     const orphaned = granted ? took : performance.now() - cut;
     return [granted ? 'a later lease' : (error ?? ''), number(took), number(orphaned)];
   } finally {
@@ -82,19 +84,19 @@ function died(error: Error): Outcome {
   return { granted: false, error: error.message, took: Number.NaN };
 }
 
-/** Reads, past the proxy, who holds the lock and until when; undefined if nobody. */
+/** Reads, past the proxy, who holds the lock and until when. Memcached does not tell the time. */
 async function watchKey(contestant: Contestant, name: string, { redis, memcached }: Addresses) {
   const key = contestant.key(name);
   if (contestant.server === 'redis') {
     const client = await openNodeRedis(redis);
     const read = async () => {
       const [holder, end] = await Promise.all([client.get(key), client.pExpireTime(key)]);
-      return holder === null ? undefined : `${holder} ${end}`;
+      return { holder, end };
     };
     return { read, end: () => client.destroy() };
   }
   const client = await openMemcached(memcached);
-  const read = async () => (await client.get<string>(key))?.value;
+  const read = async () => ({ holder: (await client.get<string>(key))?.value, end: Infinity });
   return { read, end: () => client.shutdown() };
 }
 
