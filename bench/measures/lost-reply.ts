@@ -63,16 +63,18 @@ async function lose(contestant: Contestant, { addresses }: Bench): Promise<strin
     if (early) throw new Error(early.error ?? 'granted, though the reply was lost');
     const cut = performance.now();
     const orphan = await watch.read();
+    if (!orphan.holder) throw new Error('the lost reply was not a grant');
     const outcome = await Promise.race([call, sleep(patience, undefined)]);
     if (!outcome) return ['nothing', `> ${patience}`, `> ${patience}`];
     const { granted, error, took } = outcome;
-    // A repeated attempt may lengthen the grant. After its expiry, the same token stands for a new one.
-    const isSameGrant = async () =>
-      (await watch.read()).holder === orphan.holder && Date.now() < orphan.end;
-    if (granted && (await isSameGrant())) return ['the lease', number(took), 'none'];
-    while (await isSameGrant()) await sleep(5);
-    const orphaned = granted ? took : performance.now() - cut;
-    return [granted ? 'a later lease' : (error ?? ''), number(took), number(orphaned)];
+    const hasSameHolder = async () => (await watch.read()).holder === orphan.holder;
+    if (granted) {
+      // A repeated attempt may lengthen the grant. After its expiry, the same token stands for a new one.
+      const isSameGrant = (await hasSameHolder()) && Date.now() < orphan.end;
+      return [isSameGrant ? 'the lease' : 'a later lease', number(took), number(took)];
+    }
+    while (await hasSameHolder()) await sleep(5);
+    return [error ?? '', number(took), number(performance.now() - cut)];
   } finally {
     worker.end();
     watch.end();
@@ -84,7 +86,7 @@ function died(error: Error): Outcome {
   return { granted: false, error: error.message, took: Number.NaN };
 }
 
-/** Reads, past the proxy, who holds the lock and until when. Memcached does not tell the time. */
+/** Reads, past the proxy, who holds the lock and until when. For Memcached, the time is an estimate. */
 async function watchKey(contestant: Contestant, name: string, { redis, memcached }: Addresses) {
   const key = contestant.key(name);
   if (contestant.server === 'redis') {
@@ -96,7 +98,10 @@ async function watchKey(contestant: Contestant, name: string, { redis, memcached
     return { read, end: () => client.destroy() };
   }
   const client = await openMemcached(memcached);
-  const read = async () => ({ holder: (await client.get<string>(key))?.value, end: Infinity });
+  const read = async () => {
+    const holder = (await client.get<string>(key))?.value;
+    return { holder, end: Date.now() + life };
+  };
   return { read, end: () => client.shutdown() };
 }
 
