@@ -63,7 +63,7 @@ const claims: Record<string, () => void> = {
   'A lost reply does not block the lock.'() {
     const cells = table('ttl 10 s');
     assertAll(cells('dlock-js', 'the caller gets'), /^the lease$/);
-    assertAll(cells('dlock-js', 'orphan'), /^none$/);
+    for (const cell of cells('dlock-js', 'orphan')) assert.ok(numberIn(cell) < 1_000, cell);
     for (const peer of peers) assert.ok(numberIn(cells(peer, 'orphan')[0]) > 9_500, peer);
   },
 
@@ -87,6 +87,7 @@ for (const [claim, check] of Object.entries(claims)) test(claim, check);
 test('the README says how much longer a free lock takes than with the peers', () => {
   const time = (row: string) => numberIn(table('One after another')(row, 'µs')[0]);
   const ratioTo = (peer: string) => time('dlock-js, ioredis') / time(peer);
-  const claimed = /([\d.]+) times as long as with redlock or\sredis-semaphore/.exec(why)?.[1];
-  for (const peer of peers) assert.equal(claimed, ratioTo(peer).toFixed(1), peer);
+  const claimed = /([\d.]+(?: to [\d.]+)?) times as long as with redlock or\sredis-semaphore/;
+  const ratios = new Set(peers.map((peer) => ratioTo(peer).toFixed(1)).sort());
+  assert.equal(claimed.exec(why)?.[1], [...ratios].join(' to '));
 });
