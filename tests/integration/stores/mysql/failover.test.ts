@@ -158,26 +158,27 @@ describe('mysql: a failover', { concurrency: true }, () => {
     });
 
     test(`${name}: the whole pool reaches the new primary, even if a login is slow`, async () => {
-      let isSlow = false;
-      await using proxy = await startProxy(ports()[1], (link) =>
-        isSlow ? void setTimeout(passOn, 400, link) : passOn(link),
-      );
+      let loginsPass: Promise<unknown> = Promise.resolve();
+      await using proxy = await startProxy(ports()[1], (link) => {
+        void loginsPass.then(() => passOn(link));
+      });
       await using full = await openFull(proxy.port);
       const store = new MysqlStore(full.pool, { timeout: '1m' });
       await demote(full.pool);
       const before = await sessionIds(full.pool);
-      isSlow = true;
       const extend = () =>
         store.extend(name, 'ours', 1_000).then(
           () => true,
           () => false,
         );
-      // mariadb lends the old connections to the first search again, which therefore fails. Searches are a second apart.
-      if (!(await extend())) {
-        await delay(1_000);
+      const first = extend();
+      // mariadb lends the old connections to the first search again, which therefore fails. A login that ended just as
+      // the search gives them back would leave them open, since they are not idle yet.
+      loginsPass = name === 'mariadb' ? first : delay(400);
+      if (!(await first)) {
+        await delay(1_000); // the pause between two searches
         assert.ok(await extend());
       }
-      isSlow = false;
       assert.deepEqual(await remaining(before, full.pool), []);
     });
 
