@@ -76,7 +76,10 @@ function testClient(name: string, { server, group }: Client): void {
         await outage(network, application);
         network.heal();
         await application.untilEachJobHas('ran', 3);
-        await application.shutDown();
+        // The members can be left with different tokens of the many failed attempts. A call that finds Dlock busy with
+        // releases frees only one of them, which docs/guarantees.md allows.
+        const mayBeToldHeld = server === 'quorum' && what === 'replies are lost';
+        await application.shutDown({ mayBeToldHeld });
       });
     }
 

@@ -44,11 +44,11 @@ export class Application implements Disposable {
     );
   }
 
-  async shutDown(): Promise<void> {
+  async shutDown({ mayBeToldHeld = false } = {}): Promise<void> {
     this.#process.send('stop');
     await eventually('the process exits', () => this.#hasExited, limit);
     assert.equal(this.#process.exitCode, 0, this.#stderr);
-    assert.equal(this.#held, 0, 'calls that were told "held"');
+    if (!mayBeToldHeld) assert.equal(this.#held, 0, 'calls that were told "held"');
   }
 
   get #hasExited(): boolean {
