@@ -76,10 +76,7 @@ function testClient(name: string, { server, group }: Client): void {
         await outage(network, application);
         network.heal();
         await application.untilEachJobHas('ran', 3);
-        // The members can be left with different tokens of the many failed attempts. A call that finds Dlock busy with
-        // releases frees only one of them, which docs/guarantees.md allows.
-        const mayBeToldHeld = server === 'quorum' && what === 'replies are lost';
-        await application.shutDown({ mayBeToldHeld });
+        await application.shutDown();
       });
     }
 

@@ -44,11 +44,11 @@ export class Application implements Disposable {
     );
   }
 
-  async shutDown({ mayBeToldHeld = false } = {}): Promise<void> {
+  async shutDown(): Promise<void> {
     this.#process.send('stop');
     await eventually('the process exits', () => this.#hasExited, limit);
     assert.equal(this.#process.exitCode, 0, this.#stderr);
-    if (!mayBeToldHeld) assert.equal(this.#held, 0, 'calls that were told "held"');
+    assert.equal(this.#held, 0, 'calls that were told "held"');
   }
 
   get #hasExited(): boolean {
