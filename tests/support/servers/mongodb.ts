@@ -27,6 +27,8 @@ export interface ReplicaSet extends AsyncDisposable {
 
 const alone: Runnable = {
   program,
+  // Beside a few busy processes of the same session, mongod takes seconds for a write.
+  hasOwnSession: true,
   // In memory if possible, to avoid waiting for the disk.
   folderIn: existsSync('/dev/shm') ? '/dev/shm' : undefined,
   arguments: (host, port, folder = '') =>

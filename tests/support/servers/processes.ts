@@ -15,11 +15,19 @@ export async function works([program = '', ...args]: string[]): Promise<boolean>
   return !(await execa(program, args, { reject: false, stdin: 'ignore' })).failed;
 }
 
-/** A program to run. If the tests run as root, it runs as `user`, since some servers refuse to run as root. */
+/** A program to run. */
 export type Runnable = Pick<
   ServerKind,
   'program' | 'arguments' | 'isUp' | 'prepare' | 'folderIn'
-> & { user?: string };
+> & {
+  /** If the tests run as root, the program runs as this user, since some servers refuse to run as root. */
+  user?: string;
+  /**
+   * Linux divides the processors among sessions first (autogroup). In a session of its own, the program does not compete
+   * with each busy process of the tests.
+   */
+  hasOwnSession?: boolean;
+};
 
 /** Each server runs in a directory of its own, so that servers share no files. */
 export function startProcess(kind: Runnable, args: string[]): Promise<OwnServer> {
@@ -52,7 +60,10 @@ export function startProcess(kind: Runnable, args: string[]): Promise<OwnServer>
 /** @throws an Error with the output of the server if it does not start. */
 async function launch(kind: Runnable, port: number, command: string[], folder: string) {
   const user = kind.user ? asUser(kind.user) : [];
-  const server = spawn([...user, ...(await tie()), ...command], folder);
+  const tiePrefix = await tie();
+  // Ctrl-C does not reach another session, so only a server that dies with this process may have one.
+  const session = kind.hasOwnSession && tiePrefix.length > 0 ? ['setsid'] : [];
+  const server = spawn([...user, ...tiePrefix, ...session, ...command], folder);
   let ended = false;
   server.once('exit', () => {
     ended = true;
