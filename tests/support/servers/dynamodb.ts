@@ -17,10 +17,14 @@ export function localConfig(port: number) {
 
 const dynalite: Runnable = {
   program: process.execPath,
-  arguments: (host, port) => {
-    const program = createRequire(import.meta.url).resolve('dynalite/cli.js');
-    return [program, ...`--host ${host} --port ${port} --createTableMs 0`.split(' ')];
-  },
+  // By default, dynalite ends a connection after five idle seconds, so a slow test would open more of them.
+  arguments: (host, port) => [
+    '--eval',
+    `const server = require(process.argv[1])({ createTableMs: 0 });
+     server.keepAliveTimeout = 0;
+     server.listen(${port}, '${host}');`,
+    createRequire(import.meta.url).resolve('dynalite'),
+  ],
   async isUp(port) {
     const client = new DynamoDB({ ...localConfig(port), maxAttempts: 1 });
     const tables = await client.listTables().catch(() => undefined); // not yet
