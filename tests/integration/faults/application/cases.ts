@@ -68,10 +68,13 @@ function testClient(name: string, { server, group }: Client): void {
     });
     after(() => running[Symbol.asyncDispose]());
 
+    // In a quorum, any of the failed attempts may hold a member. Eight jobs would leave more than the 20 that Dlock
+    // releases at once, and docs/guarantees.md then allows "held".
+    const jobCount = server === 'quorum' ? 2 : allJobs.length;
     for (const [what, outage] of Object.entries(outages)) {
       test(`${what}: the jobs run again, and the process exits`, async () => {
         await using network = new Network();
-        using application = new Application(name, await network.listen(running));
+        using application = new Application(name, await network.listen(running), { jobCount });
         await application.untilEachJobHas('ran');
         await outage(network, application);
         network.heal();
@@ -120,7 +123,7 @@ function testFrozenMaster(name: string, running: () => RunningStore): void {
     const spared = allJobs.filter((job) => masters[job] !== masters[0]);
     assert.ok(spared.length > 0);
     await using network = new Network();
-    using application = new Application(name, await network.listen(running()), id);
+    using application = new Application(name, await network.listen(running()), { id });
     await application.untilEachJobHas('ran');
     network.freezeServer(Number(masters[0]?.port));
     await application.untilEachJobHas('failed', 2, [0]);

@@ -9,17 +9,28 @@ export const allJobs = [0, 1, 2, 3, 4, 5, 6, 7];
 /** In milliseconds. It is far shorter than the ttl, so a lock or a timer that only expires fails the test. */
 const limit = 90_000;
 
+interface Options {
+  /** Begins the name of each job's lock. */
+  readonly id?: string;
+  readonly jobCount?: number;
+}
+
 export class Application implements Disposable {
   readonly #process;
+  readonly #jobs: readonly number[];
   /** The outcomes since the last call of `untilEachJobHas`. */
   #reports: Report[] = [];
   #stderr = '';
   #held = 0;
 
-  /** @param id begins the name of each job's lock. */
-  constructor(client: string, url: string, id: string = randomUUID()) {
+  constructor(
+    client: string,
+    url: string,
+    { id = randomUUID(), jobCount = allJobs.length }: Options = {},
+  ) {
+    this.#jobs = allJobs.slice(0, jobCount);
     const file = new URL('worker.ts', import.meta.url);
-    this.#process = forkWorker(file, [client, url, id, `${allJobs.length}`], {
+    this.#process = forkWorker(file, [client, url, id, `${jobCount}`], {
       execArgv: ['--no-warnings'],
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });
@@ -30,7 +41,7 @@ export class Application implements Disposable {
     });
   }
 
-  async untilEachJobHas(outcome: Report['outcome'], times = 1, jobs = allJobs): Promise<void> {
+  async untilEachJobHas(outcome: Report['outcome'], times = 1, jobs = this.#jobs): Promise<void> {
     this.#reports = [];
     const hasEnough = (job: number) =>
       this.#reports.filter((each) => each.job === job && each.outcome === outcome).length >= times;

@@ -1,5 +1,5 @@
 /**
- * Runs eight jobs again and again, each under a lock of its own, and reports each outcome. Half of them try once, and the
+ * Runs some jobs again and again, each under a lock of its own, and reports each outcome. Half of them try once, and the
  * others wait through outages. At the first message it shuts down as the manual advises, and must then exit by itself.
  */
 import { once } from 'node:events';
