@@ -17,6 +17,7 @@ import {
   tryAcquireAll,
 } from '../../../../src/index.js';
 import { MemoryStore } from '../../../../src/stores/memory/index.js';
+import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 import { thief } from '../../../../src/testing/fixture.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
 import {
@@ -29,6 +30,7 @@ import {
   pass,
 } from '../../../support/fates.js';
 import { cut, never } from '../../../support/scripted-store.js';
+import { fated } from '../../stores/quorum/members.js';
 
 const clock = useFakeClock();
 let memory: MemoryStore;
@@ -36,14 +38,16 @@ let store: LockStore;
 let fates: Partial<Record<Operation, Fate>>;
 let sent: Operation[];
 
+function fateOf(operation: Operation): Fate {
+  sent.push(operation);
+  return fates[operation] ?? pass;
+}
+
 beforeEach(() => {
   memory = new MemoryStore();
   fates = {};
   sent = [];
-  const request = <T>(operation: Operation, send: () => Promise<T>) => {
-    sent.push(operation);
-    return (fates[operation] ?? pass)(send);
-  };
+  const request = <T>(operation: Operation, send: () => Promise<T>) => fateOf(operation)(send);
   store = {
     ttl: 600_000,
     acquire: (...all) => request('acquire', () => memory.acquire(...all)),
@@ -81,6 +85,13 @@ describe('a try', () => {
     await duringOutage(() => tries(1), loseReply);
     assert.ok(await tryNow());
     assert.deepEqual(sent, ['acquire', 'release', 'acquire']);
+  });
+
+  test('gets the lock of a quorum after lost replies', async () => {
+    const members = [1, 2, 3].map(() => fated(new MemoryStore(), fateOf));
+    store = new QuorumStore(members, { ttl: 600_000 });
+    await duringOutage(() => tries(1), loseReply);
+    assert.ok(await tryNow());
   });
 
   test('gets the lock after a failed release that followed many failed tries', async () => {
