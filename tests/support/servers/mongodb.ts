@@ -27,7 +27,7 @@ export interface ReplicaSet extends AsyncDisposable {
 
 const alone: Runnable = {
   program,
-  // Beside a few busy processes of the same session, mongod takes seconds for a write.
+  // If a few busy processes share its session, mongod takes seconds for a write.
   hasOwnSession: true,
   // In memory if possible, to avoid waiting for the disk.
   folderIn: existsSync('/dev/shm') ? '/dev/shm' : undefined,

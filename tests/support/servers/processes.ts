@@ -23,8 +23,8 @@ export type Runnable = Pick<
   /** If the tests run as root, the program runs as this user, since some servers refuse to run as root. */
   user?: string;
   /**
-   * Linux divides the processors among sessions first (autogroup). In a session of its own, the program does not compete
-   * with each busy process of the tests.
+   * Linux divides the processors among sessions first (autogroup). In a session of its own, the program can get as much
+   * processor time as all processes of the tests together.
    */
   hasOwnSession?: boolean;
 };

@@ -68,8 +68,8 @@ function testClient(name: string, { server, group }: Client): void {
     });
     after(() => running[Symbol.asyncDispose]());
 
-    // In a quorum, any of the failed attempts may hold a member. Eight jobs would leave more than the 20 that Dlock
-    // releases at once, and docs/guarantees.md then allows "held".
+    // In a quorum, each failed attempt may hold a vote. Dlock releases at most 20 at once for all locks together. Eight
+    // jobs can leave more, and docs/guarantees.md then allows "held".
     const jobCount = server === 'quorum' ? 2 : allJobs.length;
     for (const [what, outage] of Object.entries(outages)) {
       test(`${what}: the jobs run again, and the process exits`, async () => {

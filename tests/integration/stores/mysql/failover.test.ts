@@ -172,8 +172,8 @@ describe('mysql: a failover', { concurrency: true }, () => {
           () => false,
         );
       const first = extend();
-      // mariadb lends the old connections to the first search again, which therefore fails. A login that ended just as
-      // the search gives them back would leave them open, since they are not idle yet.
+      // mariadb lends the old connections to the first search again, which therefore fails, so its case tests a second
+      // search. If a login ended just as the first gave them back, they would not be idle yet, and would stay open.
       loginsPass = name === 'mariadb' ? first : delay(400);
       if (!(await first)) {
         await delay(1_000); // the pause between two searches
