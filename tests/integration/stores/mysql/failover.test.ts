@@ -9,7 +9,7 @@ import knex from 'knex';
 import * as mariadb from 'mariadb';
 import * as mysql2 from 'mysql2/promise';
 import { eventually } from '../../../../src/testing/fixture.js';
-import { passOn, startProxy } from '../../../support/proxy/proxy.js';
+import { passOn, passOnAfter, startProxy } from '../../../support/proxy/proxy.js';
 import { startMysql } from '../../../support/servers.js';
 import { assertComesBack, assertRecovers, startEndpoint } from '../shared/vanishing.js';
 
@@ -158,29 +158,56 @@ describe('mysql: a failover', { concurrency: true }, () => {
     });
 
     test(`${name}: the whole pool reaches the new primary, even if a login is slow`, async () => {
-      let loginsPass: Promise<unknown> = Promise.resolve();
-      await using proxy = await startProxy(ports()[1], (link) => {
-        void loginsPass.then(() => passOn(link));
-      });
+      let isSlow = false;
+      await using proxy = await startProxy(ports()[1], (link) =>
+        isSlow ? void setTimeout(passOn, 400, link) : passOn(link),
+      );
       await using full = await openFull(proxy.port);
       const store = new MysqlStore(full.pool, { timeout: '1m' });
       await demote(full.pool);
       const before = await sessionIds(full.pool);
+      isSlow = true;
       const extend = () =>
         store.extend(name, 'ours', 1_000).then(
           () => true,
           () => false,
         );
-      const first = extend();
-      // mariadb lends the old connections to the first search again, which therefore fails, so its case tests a second
-      // search. If a login ended just as the first gave them back, they would not be idle yet, and would stay open.
-      loginsPass = name === 'mariadb' ? first : delay(400);
-      if (!(await first)) {
-        await delay(1_000); // the pause between two searches
+      // mariadb lends the old connections to the first search again, which therefore fails. Searches are a second apart.
+      if (!(await extend())) {
+        await delay(1_000);
         assert.ok(await extend());
       }
+      isSlow = false;
       assert.deepEqual(await remaining(before, full.pool), []);
     });
+
+    // mysql2 sends nothing for a release.
+    if (name === 'mariadb') {
+      test(`${name}: the whole pool reaches the new primary, even if that answers during a release`, async () => {
+        let hasFailedOver = false;
+        let heldBack: (() => void) | undefined;
+        await using proxy = await startProxy(ports()[1], (link) => {
+          const { client, server } = link;
+          if (!hasFailedOver) {
+            client.on('data', () => heldBack?.());
+            return passOnAfter(20)(link);
+          }
+          // The store's statement waits until the search gives the old connections back.
+          passOn(link);
+          client.on('data', (bytes) => {
+            if (!bytes.includes('dlock_locks') || heldBack) return;
+            server.pause();
+            heldBack = () => server.resume();
+          });
+        });
+        await using full = await openFull(proxy.port);
+        await demote(full.pool);
+        const before = await sessionIds(full.pool);
+        hasFailedOver = true;
+        await new MysqlStore(full.pool, { timeout: '1m' }).extend(name, 'ours', 1_000);
+        assert.deepEqual(await remaining(before, full.pool), []);
+      });
+    }
 
     test(`${name}: a request on a read-only server closes only one connection of the pool`, async () => {
       await using full = await openFull(ports()[2]);

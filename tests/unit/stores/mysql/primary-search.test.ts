@@ -4,13 +4,17 @@ import { test } from 'node:test';
 import { pause } from '../../../../src/base/time/clock.js';
 import { PrimarySearch } from '../../../../src/stores/mysql/primary-search.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
-import { cut } from '../../../support/scripted-store.js';
+import { cut, never } from '../../../support/scripted-store.js';
 
 const clock = useFakeClock();
 const readOnly = Object.assign(new Error('the server is read-only'), { errno: 1792 });
 
-/** A pool with the idle connections 1 and 2 to the old primary. `ends` tells what has become of them. */
-function poolOfTwo() {
+/**
+ * A pool with the idle connections 1 and 2 to the old primary. `ends` tells what has become of them.
+ *
+ * @param reset what a released connection waits for before it is idle, as in mariadb.
+ */
+function poolOfTwo(reset?: (threadId: number) => Promise<unknown>) {
   const ends: string[] = [];
   const idle = [1, 2];
   const identities = [{}, {}, {}, {}];
@@ -18,7 +22,8 @@ function poolOfTwo() {
     info: identities[Number(threadId)] ?? null,
     release() {
       ends.push(`${threadId} released`);
-      idle.push(Number(threadId));
+      const becomeIdle = () => idle.push(Number(threadId));
+      return reset ? reset(Number(threadId)).then(becomeIdle) : becomeIdle();
     },
     destroy: () => ends.push(`${threadId} destroyed`),
   });
@@ -60,6 +65,18 @@ test('refused connections go back to the pool while a login is slow, and are des
   assert.deepEqual(ends.splice(0), ['1 released', '2 released']);
   await clock.passing(answer);
   assert.deepEqual(ends, ['1 destroyed', '2 destroyed', '3 released']);
+});
+
+test('refused connections are destroyed even if the answer comes during their release', async () => {
+  const { ends, send } = poolOfTwo(() => pause(20));
+  await clock.passing(send(() => pause(260)));
+  assert.deepEqual(ends, ['1 released', '2 released', '1 destroyed', '2 destroyed']);
+});
+
+test('a release that hangs holds up neither the answer nor the other connections', async () => {
+  const { ends, send } = poolOfTwo((threadId) => (threadId === 1 ? never : pause(20)));
+  assert.equal(await clock.passing(send(() => pause(260).then(() => 'written'))), 'written');
+  assert.deepEqual(ends, ['1 released', '2 released', '2 destroyed']);
 });
 
 test('a search that succeeds also destroys the connections that the last one gave back', async () => {
