@@ -9,7 +9,6 @@
  * second search.
  */
 import { clock } from '../../base/time/clock.js';
-import { within } from '../../base/time/time-limit.js';
 import { isReadOnly } from './errors.js';
 
 export interface Connection {
@@ -17,7 +16,6 @@ export interface Connection {
   readonly connection?: object;
   /** Only in mariadb. */
   readonly info?: object | null;
-  /** mariadb first resets the connection, and resolves once it is idle. */
   release(): unknown;
   destroy(): void;
 }
@@ -42,16 +40,13 @@ const longestTry = 250;
 /** The pools wrap a connection anew each time that they lend it. Its `threadId` may repeat on another server. */
 const identityOf = (lent: Connection): object => lent.connection ?? lent.info ?? lent;
 
-interface GivenBack {
-  readonly identity: object;
-  readonly released: unknown;
-}
-
 export class PrimarySearch {
   readonly #pool: Pool;
   #nextSearch = -Infinity;
-  /** The refused connections that the last search has given back. */
-  #givenBack: GivenBack[] = [];
+  /** The identities of the refused connections that the last search has given back. */
+  #givenBack: object[] = [];
+  /** The releases that have not ended. mariadb asks the server to end a transaction before a connection is idle. */
+  readonly #releases = new Set<Promise<unknown>>();
 
   constructor(pool: Pool) {
     this.#pool = pool;
@@ -74,15 +69,22 @@ export class PrimarySearch {
     const givenBackBefore = this.#givenBack.splice(0);
     const refused: Connection[] = [];
     const giveBack = () => {
-      for (const connection of refused.splice(0))
-        this.#givenBack.push({ identity: identityOf(connection), released: connection.release() });
+      for (const connection of refused.splice(0)) {
+        this.#givenBack.push(identityOf(connection));
+        const release = Promise.allSettled([connection.release()]);
+        this.#releases.add(release);
+        void release.then(() => this.#releases.delete(release));
+      }
     };
     for (let tries = 1; ; tries++) {
       const timer = clock.setTimer(giveBack, longestTry, 'idle');
       try {
         const answer = await send(refused);
         for (const connection of refused.splice(0)) connection.destroy();
-        await this.#destroyIdle([...givenBackBefore, ...this.#givenBack.splice(0)]);
+        const givenBack = [...givenBackBefore, ...this.#givenBack.splice(0)];
+        this.#destroyIdle(givenBack);
+        if (this.#releases.size > 0)
+          void Promise.all(this.#releases).then(() => this.#destroyIdle(givenBack));
         return answer;
       } catch (error) {
         if (isReadOnly(error) && tries < mostTries) continue;
@@ -94,12 +96,9 @@ export class PrimarySearch {
     }
   }
 
-  /** Waits briefly until the given connections are idle. Then it borrows all idle ones, and destroys the given ones. */
-  async #destroyIdle(givenBack: GivenBack[]): Promise<void> {
-    if (givenBack.length === 0) return;
-    const releases = Promise.allSettled(givenBack.map(({ released }) => released));
-    await within(longestTry, 'not released', releases, 'idle').catch(() => {});
-    const identities = givenBack.map(({ identity }) => identity);
+  /** Borrows each idle connection for a moment, and destroys the given ones. */
+  #destroyIdle(identities: object[]): void {
+    if (identities.length === 0) return;
     const sort = (each: Connection) =>
       identities.includes(identityOf(each)) ? each.destroy() : each.release();
     for (let left = this.#pool.idleConnections() ?? 0; left > 0; left--)

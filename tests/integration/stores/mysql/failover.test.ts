@@ -9,7 +9,7 @@ import knex from 'knex';
 import * as mariadb from 'mariadb';
 import * as mysql2 from 'mysql2/promise';
 import { eventually } from '../../../../src/testing/fixture.js';
-import { passOn, passOnAfter, startProxy } from '../../../support/proxy/proxy.js';
+import { type Link, passOn, passOnAfter, startProxy } from '../../../support/proxy/proxy.js';
 import { startMysql } from '../../../support/servers.js';
 import { assertComesBack, assertRecovers, startEndpoint } from '../shared/vanishing.js';
 
@@ -31,6 +31,25 @@ const pools = {
   mariadb(port: number) {
     const pool = mariadb.createPool({ ...address(port), connectTimeout: 9_000 });
     return { client: pool, [Symbol.asyncDispose]: () => pool.end() };
+  },
+};
+
+/** How a proxy passes on the connections to each primary. A search gives the old ones back after 250 ms. */
+const slowPrimaries = {
+  'a login is slow': {
+    toOld: passOn,
+    toNew: (link: Link) => void setTimeout(passOn, 400, link),
+  },
+  'the answer comes during their release': {
+    toOld: passOnAfter(50),
+    toNew(link: Link) {
+      passOn(link);
+      link.client.on('data', (bytes) => {
+        if (!bytes.includes('dlock_locks')) return;
+        link.server.pause();
+        setTimeout(() => link.server.resume(), 260);
+      });
+    },
   },
 };
 
@@ -157,55 +176,32 @@ describe('mysql: a failover', { concurrency: true }, () => {
       assert.deepEqual(await remaining(before, full.pool), []);
     });
 
-    test(`${name}: the whole pool reaches the new primary, even if a login is slow`, async () => {
-      let isSlow = false;
-      await using proxy = await startProxy(ports()[1], (link) =>
-        isSlow ? void setTimeout(passOn, 400, link) : passOn(link),
-      );
-      await using full = await openFull(proxy.port);
-      const store = new MysqlStore(full.pool, { timeout: '1m' });
-      await demote(full.pool);
-      const before = await sessionIds(full.pool);
-      isSlow = true;
-      const extend = () =>
-        store.extend(name, 'ours', 1_000).then(
-          () => true,
-          () => false,
-        );
-      // mariadb lends the old connections to the first search again, which therefore fails. Searches are a second apart.
-      if (!(await extend())) {
-        await delay(1_000);
-        assert.ok(await extend());
-      }
-      isSlow = false;
-      assert.deepEqual(await remaining(before, full.pool), []);
-    });
-
-    // mysql2 sends nothing for a release.
-    if (name === 'mariadb') {
-      test(`${name}: the whole pool reaches the new primary, even if that answers during a release`, async () => {
+    for (const [what, { toOld, toNew }] of Object.entries(slowPrimaries)) {
+      test(`${name}: the store closes all read-only connections, even if ${what}`, async () => {
+        const old = new Set<Link>();
         let hasFailedOver = false;
-        let heldBack: (() => void) | undefined;
         await using proxy = await startProxy(ports()[1], (link) => {
-          const { client, server } = link;
-          if (!hasFailedOver) {
-            client.on('data', () => heldBack?.());
-            return passOnAfter(20)(link);
-          }
-          // The store's statement waits until the search gives the old connections back.
-          passOn(link);
-          client.on('data', (bytes) => {
-            if (!bytes.includes('dlock_locks') || heldBack) return;
-            server.pause();
-            heldBack = () => server.resume();
-          });
+          if (hasFailedOver) return toNew(link);
+          old.add(link);
+          link.client.once('close', () => old.delete(link));
+          toOld(link);
         });
         await using full = await openFull(proxy.port);
+        const store = new MysqlStore(full.pool, { timeout: '1m' });
         await demote(full.pool);
-        const before = await sessionIds(full.pool);
+        assert.equal(old.size, 10);
         hasFailedOver = true;
-        await new MysqlStore(full.pool, { timeout: '1m' }).extend(name, 'ours', 1_000);
-        assert.deepEqual(await remaining(before, full.pool), []);
+        const extend = () =>
+          store.extend(name, 'ours', 1_000).then(
+            () => true,
+            () => false,
+          );
+        // After a slow login, mariadb lends the old connections to the first search again, which therefore fails.
+        if (!(await extend())) {
+          await delay(1_000); // the pause between two searches
+          assert.ok(await extend());
+        }
+        await eventually('the old connections are closed', () => old.size === 0);
       });
     }
 

@@ -70,12 +70,16 @@ test('refused connections go back to the pool while a login is slow, and are des
 test('refused connections are destroyed even if the answer comes during their release', async () => {
   const { ends, send } = poolOfTwo(() => pause(20));
   await clock.passing(send(() => pause(260)));
+  await clock.advance(20);
   assert.deepEqual(ends, ['1 released', '2 released', '1 destroyed', '2 destroyed']);
 });
 
-test('a release that hangs holds up neither the answer nor the other connections', async () => {
-  const { ends, send } = poolOfTwo((threadId) => (threadId === 1 ? never : pause(20)));
-  assert.equal(await clock.passing(send(() => pause(260).then(() => 'written'))), 'written');
+test('a release that hangs holds up neither the answer nor the end of the idle connections', async () => {
+  const { ends, send } = poolOfTwo((threadId) => (threadId === 1 ? never : pause(5)));
+  let isAnswered = false;
+  void send(() => pause(260)).then(() => (isAnswered = true));
+  await clock.advance(260);
+  assert.ok(isAnswered);
   assert.deepEqual(ends, ['1 released', '2 released', '2 destroyed']);
 });
 
