@@ -83,6 +83,7 @@ export class PrimarySearch {
         for (const connection of refused.splice(0)) connection.destroy();
         const givenBack = [...givenBackBefore, ...this.#givenBack.splice(0)];
         this.#destroyIdle(givenBack);
+        // A connection is not idle during its release. The answer does not wait for that, since a release may hang.
         if (this.#releases.size > 0)
           void Promise.all(this.#releases).then(() => this.#destroyIdle(givenBack));
         return answer;

@@ -34,7 +34,7 @@ const pools = {
   },
 };
 
-/** How a proxy passes on the connections to each primary. A search gives the old ones back after 250 ms. */
+/** How a proxy passes on the connections to each primary. A search gives the old connections back after 250 ms. */
 const slowPrimaries = {
   'a login is slow': {
     toOld: passOn,

@@ -74,7 +74,7 @@ test('refused connections are destroyed even if the answer comes during their re
   assert.deepEqual(ends, ['1 released', '2 released', '1 destroyed', '2 destroyed']);
 });
 
-test('a release that hangs holds up neither the answer nor the end of the idle connections', async () => {
+test('a release that hangs holds up neither the answer nor the closing of the idle connections', async () => {
   const { ends, send } = poolOfTwo((threadId) => (threadId === 1 ? never : pause(5)));
   let isAnswered = false;
   void send(() => pause(260)).then(() => (isAnswered = true));
