@@ -27,6 +27,8 @@ describe('64 for text that is not UTF-8, and the command is not run', {
     ['an argument of the command', `"$@" job -- echo a ${latin1}`, /: argument 5 is not UTF-8/],
     ['a lone surrogate', `"$@" job -- echo "$(printf '\\355\\240\\200')"`, /: argument 4 is/],
     ['a variable', `SECRET=${latin1} "$@" job -- echo`, /: the variable SECRET is not UTF-8/],
+    ['U+FFFD in an argument', `"$@" job -- echo 'a\ufffd'`, /: argument 4 .* contains U\+FFFD/],
+    ['U+FFFD in a variable', `A='a\ufffd' "$@" job -- echo`, /: the variable A .* U\+FFFD/],
     [
       'the name of a variable',
       `env ${latin1}=1 "$@" job -- echo`,
@@ -55,8 +57,8 @@ describe('64 for text that is not UTF-8, and the command is not run', {
   });
 });
 
-test('the command gets valid UTF-8 unchanged, including U+FFFD', { skip }, async () => {
-  const text = 'é \ufffd 語 😀';
+test('the command gets valid UTF-8 unchanged', { skip }, async () => {
+  const text = 'é 語 😀';
   const script = `TEXT='${text}' "$@" '${text}' -- sh -c 'printf "%s\n" "$1" "$TEXT" "$DLOCK_NAME"' sh '${text}'`;
   const { exitCode, stdout } = await shell(script);
   assert.deepEqual([exitCode, stdout], [0, `${text}\n`.repeat(3)]);
@@ -80,26 +82,6 @@ test('the command runs in a directory whose name is not UTF-8, and gets the righ
   const lines = Buffer.from(stdout).toString('latin1').split('\n');
   assert.equal(lines[0], `${place}/caf\u00e9`);
   assert.ok(lines.includes(`PWD=${place}/caf\u00e9`));
-});
-
-test('U+FFFD is refused if /proc does not show the original bytes', async (t) => {
-  const unshared = ['--mount', 'sh', '-c'];
-  const { failed } = await execa('unshare', [...unshared, 'true'], { reject: false });
-  if (failed) return t.skip('only root may hide /proc');
-  for (const [script, expected] of [
-    [`"$@" 'a\ufffd' -- true`, [64, /: argument 1 holds U\+FFFD/]],
-    [`A='a\ufffd' "$@" job -- true`, [64, /: the variable A holds U\+FFFD/]],
-    [`A=é "$@" é -- true`, [0, /^$/]],
-  ] as const) {
-    const hidden = `mount -t tmpfs none /proc; ${script}`;
-    const command = [...unshared, hidden, 'sh', process.execPath, cli];
-    const outcome = await execa('unshare', command, {
-      env: { DLOCK_STORE: fileStore() },
-      reject: false,
-    });
-    assert.equal(outcome.exitCode, expected[0]);
-    assert.match(String(outcome.stderr), expected[1]);
-  }
 });
 
 test('--help works in an environment that is not UTF-8', async () => {
