@@ -42,7 +42,7 @@ export class LockedCommand {
     this.ended = new Promise((resolve) => {
       this.#onStart = resolve;
     });
-    context.reporter.holdersOf = (name) => this.holdersOf(name);
+    context.reporter.holdersOf = (name) => this.#holdersOf(name);
     this.finished = this.#openAndRun();
     // When `finished` settles, the library has already called `release`. A second call returns the result of the first.
     const release = this.finished.catch(() => {}).then(() => this.lease?.release());
@@ -55,7 +55,7 @@ export class LockedCommand {
     return this.store !== undefined && settled(this.store, { wait });
   }
 
-  async holdersOf(name: string) {
+  async #holdersOf(name: string) {
     // The import fails if a deployment has removed the files of dlock since it started.
     const inspection = await import('./inspect/inspector.js').catch(() => undefined);
     const { store } = this;
