@@ -124,6 +124,19 @@ for (const redis of ['4.0.0', '4.7.1', '5.0.0']) {
   });
 }
 
+for (const croner of ['9', '10']) {
+  test(`schedule refuses croner ${croner}`, async () => {
+    await using consumer = await Consumer.create({ croner });
+    await consumer.write(
+      'job.mjs',
+      `import { MemoryStore } from 'dlock-js/memory';
+      import { schedule } from 'dlock-js/schedule';
+      await schedule(new MemoryStore(), 'import', '@hourly', () => {}).stop();`,
+    );
+    await assert.rejects(consumer.run('job.mjs'), /needs croner 11 .* npm install croner@11/);
+  });
+}
+
 /** Takes the only place on a server, and disconnects all other clients. */
 async function fill(t: TestContext, port: number) {
   const admin = new Redis(port, '127.0.0.1').on('error', () => {});
