@@ -1,6 +1,7 @@
 /** How long an EtcdStore keeps an idle connection. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { acquire } from 'dlock-js';
 import { EtcdStore } from 'dlock-js/etcd';
 import { eventually, thief } from '../../../../src/testing/fixture.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
@@ -9,7 +10,7 @@ import { startEtcd } from '../../../support/servers.js';
 
 const clock = useFakeClock();
 
-test('etcd: keepConnections keeps an idle connection open, until its function is called', async () => {
+test('etcd: an idle connection is closed, unless the process holds a lock', async () => {
   await using server = await startEtcd();
   const links: Link[] = [];
   await using proxy = await startProxy(server.port, (link) => {
@@ -26,8 +27,10 @@ test('etcd: keepConnections keeps an idle connection open, until its function is
 
   await ask();
   assert.equal(await connectionsAfterPause(), 2, 'an idle store closes its connection');
-  const close = store.keepConnections();
-  assert.equal(await connectionsAfterPause(), 2, 'the second connection is kept');
-  await close();
+  const lease = await acquire(store, 'held', { ttl: '2h' });
+  const opened = links.length;
+  assert.equal(await connectionsAfterPause(), opened, 'a connection is kept');
+  await lease.release();
+  await store.closeConnections();
   await eventually('it is closed', () => links.every(({ client }) => client.closed));
 });
