@@ -35,7 +35,7 @@ export function reportStoreError(
   cause: unknown,
 ): StoreError {
   // The search for secrets is too costly for an overload, in which most requests are not sent.
-  const reason = cause instanceof NotSent ? cause : withoutSecrets(cause, subject.token);
+  const reason = cause instanceof NotSent ? cause : withoutSecrets(cause, { token: subject.token });
   const error = storeErrorOf(subject.name, operation, reason);
   publish('store-error', subject, () => ({ operation, error }));
   return error;

@@ -1,6 +1,8 @@
 /**
- * The places where clients and servers put credentials into an error. Dlock does not know the password of the
- * application's client, so it cannot search for the password itself.
+ * Finds credentials in the errors of clients and servers.
+ *
+ * The places where errors quote credentials are always hidden. That is all Dlock can do for the application's client,
+ * whose password it does not know. The password of a URL that Dlock has opened is also hidden wherever else it occurs.
  */
 
 /** The first group of each pattern stays visible. */
@@ -9,12 +11,26 @@ const quotes = [
   /(\b(?:auth|hello)['`], with args beginning with: )['`][^\n]*/gi,
   // AWS quotes the headers of a request whose signature it refuses.
   /(x-amz-security-token:|AWS4-HMAC-SHA256 Credential=) *[^\s,]+/gi,
-  // Clients quote the URL of a server, with its password.
-  /(:\/\/[^\s/:]*:)[^\s/]+(?=@)/g,
+  // Clients quote the URL of a server. The user goes, too, since `redis://word@host` has the password in that place.
+  /(:\/\/)[^\s/]+(?=@)/g,
 ];
 
-export function textWithoutCredentials(text: string): string {
-  return quotes.reduce((rest, quote) => rest.replace(quote, '$1***'), text);
+/**
+ * The forms of a password that can be hidden wherever they occur. A password that may occur by chance has none, since
+ * hiding it would reveal it: `*** authentication failed for user "***"` is easy to complete.
+ *
+ * @param visible what messages may show anyway: the user, and the URL without credentials.
+ */
+export function formsToHide(password: string | undefined, visible: string): string[] {
+  const wordOrNumber = /^(.{0,3}|[A-Za-z][a-z]{0,13}|\d{0,5})$/;
+  if (!password || wordOrNumber.test(password) || visible.includes(password)) return [];
+  return [encodeURIComponent(password.toWellFormed()), password];
+}
+
+/** @param passwords from `formsToHide`. */
+export function textWithoutCredentials(text: string, passwords: readonly string[] = []): string {
+  const hidden = passwords.reduce((rest, password) => rest.replaceAll(password, '***'), text);
+  return quotes.reduce((rest, quote) => rest.replace(quote, '$1***'), hidden);
 }
 
 /** The replacement for a field of an error that has credentials. Undefined for any other field. */

@@ -9,14 +9,19 @@ import { DlockError } from './errors.js';
 /** How many of a token's 32 hexadecimal digits stay visible. Events show the same number. */
 const shownDigits = 8;
 
-/**
- * Shortens each token in a text, and hides credentials.
- *
- * @param own the token of the request. It is also found if a client or a server has cut off its end.
- */
-export function textWithoutSecrets(text: string, own = ''): string {
-  return textWithoutCredentials(text).replace(/[0-9a-f]{9,}/g, (digits) => {
-    const isToken = digits.length === 32 || (own && digits.includes(own.slice(0, shownDigits + 1)));
+/** The secrets that the caller knows. Others are found only by their form, or by the place where they stand. */
+export interface KnownSecrets {
+  /** The token of the request. It is also found if a client or a server has cut off its end. */
+  readonly token?: string | undefined;
+  /** The passwords of an opened store, from `formsToHide`. */
+  readonly passwords?: readonly string[] | undefined;
+}
+
+/** Shortens each token in a text, and hides credentials. */
+export function textWithoutSecrets(text: string, { token, passwords }: KnownSecrets = {}): string {
+  return textWithoutCredentials(text, passwords).replace(/[0-9a-f]{9,}/g, (digits) => {
+    const isToken =
+      digits.length === 32 || (token && digits.includes(token.slice(0, shownDigits + 1)));
     return isToken ? `${digits.slice(0, shownDigits)}...` : digits;
   });
 }
@@ -27,11 +32,11 @@ export function textWithoutSecrets(text: string, own = ''): string {
  *
  * It looks into errors, arrays and plain objects, but not into other instances, such as the socket of a client.
  */
-export function withoutSecrets(error: unknown, own?: string): unknown {
+export function withoutSecrets(error: unknown, known?: KnownSecrets): unknown {
   const hasSecret = (start: unknown) => {
     const parts = new Set([start]);
     for (const part of parts) {
-      if (typeof part === 'string' && textWithoutSecrets(part, own) !== part) return true;
+      if (typeof part === 'string' && textWithoutSecrets(part, known) !== part) return true;
       if (fieldWithoutCredentials(part)) return true;
       for (const [, { value }] of fieldsOf(part)) parts.add(value);
     }
@@ -40,7 +45,7 @@ export function withoutSecrets(error: unknown, own?: string): unknown {
   /** The copies made so far, by their originals, since causes may refer to each other. */
   const copies = new Map<unknown, object>();
   const clean = (part: unknown): unknown => {
-    if (typeof part === 'string') return textWithoutSecrets(part, own);
+    if (typeof part === 'string') return textWithoutSecrets(part, known);
     const replacement = fieldWithoutCredentials(part);
     if (replacement) return replacement;
     if (copies.has(part) || !hasSecret(part)) return copies.get(part) ?? part;

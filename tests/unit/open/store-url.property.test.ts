@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { inspect } from 'node:util';
 import fc from 'fast-check';
+import { textWithoutSecrets } from '../../../src/base/errors/hidden-secrets.js';
 import { dynamodb } from '../../../src/open/backends/dynamodb.js';
 import { etcd } from '../../../src/open/backends/etcd.js';
 import { memcached } from '../../../src/open/backends/memcached.js';
@@ -12,7 +13,6 @@ import { mysql } from '../../../src/open/backends/mysql.js';
 import { postgres } from '../../../src/open/backends/postgres.js';
 import { redis } from '../../../src/open/backends/redis.js';
 import { UsageError } from '../../../src/open/errors.js';
-import { redacted } from '../../../src/open/redact.js';
 import { targetsOf } from '../../../src/open/store-url.js';
 import { readUrl } from '../../../src/open/url.js';
 import { anyText, checkCases, optional, textOf } from '../../support/properties.js';
@@ -306,7 +306,7 @@ test("the password of a URL is removed from a client's error, encoded or not", (
     if (!password) return 'no password';
     const [target] = targetsOf(written(parts));
     const message = `tried ${password} and ${encodeURIComponent(password)}`;
-    assert.equal(redacted(message, target?.secrets), 'tried *** and ***');
+    assert.equal(textWithoutSecrets(message, target), 'tried *** and ***');
     return 'hidden';
   }));
 

@@ -44,12 +44,12 @@ for (const [where, error] of Object.entries<Error>({
 test('an error without a token stays the same object', () => {
   const cause = new AcquireTimeoutError('held', { lock: token });
   const error = new ClientError(`script ${'ab'.repeat(20)}, fence 1798274563000000`, { cause });
-  assert.equal(withoutSecrets(error, token), error);
+  assert.equal(withoutSecrets(error, { token }), error);
 });
 
 test('the token of the request is also shortened if it is cut off, or joined to other digits', () => {
-  assert.equal(textWithoutSecrets(`args: ${token.slice(0, 31)}`, token), `args: ${short}`);
-  assert.equal(textWithoutSecrets(`%22${token}%22`, token), '%22012345...%22');
+  assert.equal(textWithoutSecrets(`args: ${token.slice(0, 31)}`, { token }), `args: ${short}`);
+  assert.equal(textWithoutSecrets(`%22${token}%22`, { token }), '%22012345...%22');
 });
 
 const unknownAuth =
@@ -66,6 +66,7 @@ for (const [where, error] of Object.entries<Error>({
     'ERR unknown command `HELLO`, with args beginning with: `3`, `AUTH`, `app`, `sesame`, ',
   ),
   'a URL': withFields({ input: 'postgres://app:open@sesame@host/app' }),
+  'a URL without a user': new ClientError('cannot reach redis://sesame@host'),
   'a request that AWS quotes': new ClientError(
     "'POST\nx-amz-security-token:open/sesame=\nx-amz-target:GetItem'",
   ),
@@ -103,5 +104,5 @@ test("a wait that runs out hides a password in the store's obstacle", async () =
     obstacle: 'cannot reach redis://app:sesame@host',
     timeout: 500,
   };
-  await assert.rejects(acquire(store, 'x', { wait: 1 }), /redis:\/\/app:\*{3}@host$/);
+  await assert.rejects(acquire(store, 'x', { wait: 1 }), /redis:\/\/\*{3}@host$/);
 });
