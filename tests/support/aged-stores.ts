@@ -12,7 +12,7 @@ import { Pool } from 'pg';
 import { eventually } from '../../src/testing/fixture.js';
 import { stores } from './every-store.js';
 
-export const sqlClasses = { MysqlStore, PostgresStore };
+const sqlClasses = { MysqlStore, PostgresStore };
 
 /** A young lock was released 23 hours ago, and a stale one 25 hours ago. */
 const hours = { young: 23, stale: 25 };

@@ -1,18 +1,31 @@
-/** Builds the released versions from the git history. Their data and programs must keep working. */
+/** Builds released versions from the git history. CONTRIBUTING.md says what the current code promises them. */
 
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as today from 'dlock-js';
 import type { FileStore } from 'dlock-js/file';
-import type { MemcacheStore } from 'dlock-js/memcache';
+import type { MysqlStore } from 'dlock-js/mysql';
 import type { openStore } from 'dlock-js/open';
+import type { PostgresStore } from 'dlock-js/postgres';
 import type { RedisStore } from 'dlock-js/redis';
 import type { schedule } from 'dlock-js/schedule';
 import { build } from 'esbuild';
 import { execa } from 'execa';
 import { temporaryDirectory } from './servers/directories.js';
 import { skipUnlessRequired } from './servers/install.js';
+
+/** The commit or tag of the last release, 1.8.0. Only this version runs beside the current code. */
+const lastRelease = 'bfb7c18';
+
+/** The first release of each format of the stored data. These versions only write data, which the current code reads. */
+export const formats = [
+  { format: 1, commit: 'b9411dd' },
+  { format: 2, commit: 'd52b67e' },
+  { format: 3, commit: 'e746265' },
+  { format: 4, commit: '0c1a324' },
+  { format: 5, commit: 'e0237c7' },
+];
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const buildOptions = {
@@ -23,68 +36,65 @@ const buildOptions = {
   target: 'node20.11',
 } as const;
 
-export type Version = typeof today & {
+/** The exports of a module from `buildLibrary`. */
+export type Library = typeof today & {
+  openStore: typeof openStore;
+  schedule: typeof schedule;
   FileStore: typeof FileStore;
+  MysqlStore: typeof MysqlStore;
+  PostgresStore: typeof PostgresStore;
   RedisStore: typeof RedisStore;
 };
 
-const indexFiles = ['file/index.ts', 'memcache/index.ts', 'redis/index.ts'];
+const library = `
+  export * from './src/index.ts';
+  export { openStore } from './src/open/index.ts';
+  export { schedule } from './src/schedule/index.ts';
+  export { FileStore } from './src/stores/file/index.ts';
+  export { MysqlStore } from './src/stores/mysql/index.ts';
+  export { PostgresStore } from './src/stores/postgres/index.ts';
+  export { RedisStore } from './src/stores/redis/index.ts';`;
 
-/** The released versions whose library the tests load: the commit or tag, and the files of three stores below `src/stores/`. */
-export const releases = {
-  '1.0.0-rc.1': { commit: 'b9411dd', stores: ['file/file.ts', 'memcache.ts', 'redis/redis.ts'] },
-  '1.0.0-rc.2': { commit: 'e746265', stores: indexFiles },
-  '1.0.0': { commit: '0c1a324', stores: indexFiles },
-  '1.1.0': { commit: 'd499e92', stores: indexFiles },
-  '1.2.0': { commit: '0c660cd', stores: indexFiles },
-  '1.3.0': { commit: 'c8fdef0', stores: indexFiles },
-  '1.4.0': { commit: 'e9160d1', stores: indexFiles },
-  '1.5.0': { commit: 'd0ea34d', stores: indexFiles },
-  '1.6.0': { commit: 'e0237c7', stores: indexFiles },
-  '1.7.0': { commit: '5c1cad1', stores: indexFiles },
-};
+/** Before format 3, there was no `schedule`, and only the command could open a URL. */
+const libraryWithoutOpenStore = `
+  import { storeNamedBy } from './src/cli/store.ts';
+  export * from './src/index.ts';
+  export const openStore = (store) => storeNamedBy({ store }).open();`;
 
-/** Undefined if the git history does not contain it. In CI, that is an error. */
-export async function loadReleased<Stores = { MemcacheStore: typeof MemcacheStore }>(
-  { commit, stores } = releases['1.0.0-rc.1'],
-): Promise<(Version & Stores) | undefined> {
-  const folder = await sourcesOf(commit);
-  if (!folder) return undefined;
-  const files = ['index.ts', ...stores.map((file) => `stores/${file}`)];
-  return import(await bundle(folder, files, folder));
-}
-
-/** The exports of a module from `buildLibrary`. */
-export type Library = typeof today & { openStore: typeof openStore; schedule: typeof schedule };
-
-/** Builds the core, `openStore` and `schedule` of a checkout into one module, and returns its URL. */
-export function buildLibrary(checkout = root): Promise<string> {
+/** Builds a checkout into one module, and returns its URL. */
+export async function buildLibrary(checkout = root, contents = library): Promise<string> {
   // A module in this directory finds the clients of all stores.
   const cache = join(root, 'tests/node_modules/.cache');
   mkdirSync(cache, { recursive: true });
-  return bundle(
-    checkout,
-    ['index.ts', 'open/index.ts', 'schedule/index.ts'],
-    temporaryDirectory(cache),
-  );
-}
-
-/** Calls `buildLibrary` for the last of the `releases`. Undefined if the git history does not contain it. */
-export async function buildLastRelease(): Promise<string | undefined> {
-  const folder = await sourcesOf(`${Object.values(releases).at(-1)?.commit}`);
-  return folder && buildLibrary(folder);
-}
-
-async function bundle(checkout: string, files: string[], outdir: string): Promise<string> {
-  const outfile = join(outdir, 'library.mjs');
-  const contents = files.map((file) => `export * from './src/${file}';`).join('\n');
+  const outfile = join(temporaryDirectory(cache), 'library.mjs');
   await build({ ...buildOptions, stdin: { contents, resolveDir: checkout }, outfile });
   return pathToFileURL(outfile).href;
 }
 
-/** Builds the command of d52b67e, which has all stores, beside that of today. Undefined if the history lacks it. */
+/** Calls `buildLibrary` for the last release. Undefined if the git history does not contain it. */
+export async function buildLastRelease(): Promise<string | undefined> {
+  const folder = await sourcesOf(lastRelease);
+  return folder && buildLibrary(folder);
+}
+
+/** Undefined if the git history does not contain it. */
+export async function loadLastRelease(): Promise<Library | undefined> {
+  const url = await buildLastRelease();
+  return url === undefined ? undefined : import(url);
+}
+
+/** Calls `buildLibrary` for one of the `formats`. Undefined if the git history does not contain it. */
+export async function buildFirstRelease({
+  format,
+  commit,
+}: (typeof formats)[number]): Promise<string | undefined> {
+  const folder = await sourcesOf(commit);
+  return folder && buildLibrary(folder, format < 3 ? libraryWithoutOpenStore : library);
+}
+
+/** Builds the command of the last release, beside that of today. Undefined if the git history does not contain it. */
 export async function buildReleasedCommand(cli: string): Promise<string | undefined> {
-  const folder = await sourcesOf('d52b67e');
+  const folder = await sourcesOf(lastRelease);
   if (!folder) return undefined;
   const outfile = join(dirname(cli), 'released.js');
   const entryPoints = [join(folder, 'src/cli/main.ts')];

@@ -86,6 +86,7 @@ const longest = [
   'tests/integration/cli/on-call.test.ts',
   'tests/integration/stores/shared/capacity.test.ts',
   'tests/integration/stores/shared/passwords.test.ts',
+  'tests/integration/compatibility/stored-data.test.ts',
   'tests/integration/docs/code-blocks.test.ts',
   'tests/integration/docs/guide.test.ts',
   'tests/integration/docs/on-call.test.ts',

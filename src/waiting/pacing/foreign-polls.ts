@@ -16,7 +16,7 @@ import type { PollingBackoff } from './polling-backoff.js';
 
 /** The longest pause, unless many locks are polled. By default, redlock asks every 200 milliseconds. */
 const longestPause = 250;
-/** For how long one holder is polled. It may be a leader with an earlier version of Dlock, and stay for months. */
+/** For how long one holder is polled. It may be a leader, and stay for months. */
 const longestPolling = 40_000;
 /** Each poll uses up this much of its store's time, so all locks of a store share 500 polls a second. */
 const timePerPoll = 2;

@@ -53,19 +53,19 @@ describe('on call', { concurrency: 3 }, () => {
         );
       }
 
-      for (const version of ['today', 'd52b67e']) {
+      for (const version of ['today', 'the last release']) {
         test(`--break stops a hung job of ${version} before a waiter starts, and frees its period`, async (t) => {
           if (version !== 'today') released ??= buildReleasedCommand(cli);
           const program = version === 'today' ? cli : await released;
           if (!program) return t.skip(whyNotReleased);
-          const [name, log] = [`import-${version}`, fresh('log')];
+          const [name, log] = [`import-${version.replaceAll(' ', '-')}`, fresh('log')];
           const job = ['--ttl', '12s', '--once', 'today', name];
           const hang = `echo hung $DLOCK_FENCE >> ${log}; trap 'echo stopped >> ${log}; exit' TERM; sleep 600 & wait`;
           const { started: hung } = await running(job, hang, { ...how(), program });
           const work = ['sh', '-c', `echo ran $DLOCK_FENCE >> ${log}`];
           const waiters = [1, 2].map(() => dlock(['--wait', '5m', ...job, '--', ...work], how()));
 
-          const owner = version === 'today' ? `${hostname()} pid ${hung.pid}` : null;
+          const owner = `${hostname()} pid ${hung.pid}`;
           await eventually(
             'the holder and both waiters show',
             async () => {
@@ -75,14 +75,9 @@ describe('on call', { concurrency: 3 }, () => {
             120_000,
           );
 
-          // These stores have no name of the period. A holder of today frees its period by itself.
-          const isHashed = version !== 'today' && ['MySQL', 'Memcached', 'files'].includes(kind);
-          const broken = await dlock(
-            ['--break', name, ...(isHashed ? ['--once', 'today'] : [])],
-            how(),
-          );
+          const broken = await dlock(['--break', name], how());
           assert.equal(broken.exitCode, 0, `${broken.stderr}`);
-          const took = `took "${name}" from ${owner ?? 'an unknown holder'}; it is free in \\d+s`;
+          const took = `took "${name}" from ${owner}; it is free in \\d+s`;
           assert.match(`${broken.stderr}`, new RegExp(`^dlock: ${took}`));
           assert.equal((await hung).exitCode, 76);
           for (const { exitCode, stderr } of await Promise.all(waiters))

@@ -1,6 +1,6 @@
 /**
- * The formats of the stores that 1.0.0-rc.1 does not have. They are written here by hand, since every later
- * version must understand them, even while old and new processes share a database.
+ * The items of DynamoDB and the documents of MongoDB, written by hand. Every later version must understand them, and
+ * must write the fields that the last release reads.
  */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';

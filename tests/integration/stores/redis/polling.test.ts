@@ -14,7 +14,7 @@ import { reservationTtl } from '../../../../src/stores/shared/queue-policy.js';
 import { eventually, takeWhenFree, thief } from '../../../../src/testing/fixture.js';
 import { openGlide } from '../../../support/glide.js';
 import { startProxy } from '../../../support/proxy/proxy.js';
-import { loadReleased, type Version, whyNotReleased } from '../../../support/released.js';
+import { type Library, loadLastRelease, whyNotReleased } from '../../../support/released.js';
 import { documentedRights } from '../../../support/rights.js';
 import { startRedis } from '../../../support/servers.js';
 
@@ -75,7 +75,7 @@ async function assertInTurn(
   stores: readonly LockStore[],
   name: string,
   polling: number,
-  versions: readonly Pick<Version, 'locked'>[] = [],
+  versions: readonly Pick<Library, 'locked'>[] = [],
 ) {
   const holder = new RedisStore(admin);
   await takeWhenFree(holder, name, thief);
@@ -130,12 +130,12 @@ describe('among processes that receive wake-ups', () => {
   }
 });
 
-const released = await loadReleased();
+const released = await loadLastRelease();
 
-test('a pool is served in its turn among processes of 1.0.0-rc.1, which receive wake-ups', {
+test('a pool is served in its turn among processes of the last release, which receive wake-ups', {
   skip: !released && whyNotReleased,
 }, async () => {
-  const old = released as Version;
+  const old = released as Library;
   const stores = await Promise.all([
     new old.RedisStore(await connect()),
     kinds['a pool']?.() as Promise<LockStore>,

@@ -8,19 +8,11 @@ import { openStore } from 'dlock-js/open';
 import { clock, useClock } from '../../../../src/base/time/clock.js';
 import { sweep } from '../../../../src/stores/file/sweep.js';
 import { eventually } from '../../../../src/testing/fixture.js';
-import {
-  type AgedStore,
-  agedDirectory,
-  agedTables,
-  type sqlClasses,
-} from '../../../support/aged-stores.js';
+import { type AgedStore, agedDirectory, agedTables } from '../../../support/aged-stores.js';
 import { dlock } from '../../../support/command.js';
-import { loadReleased, releases, whyNotReleased } from '../../../support/released.js';
+import { loadLastRelease, whyNotReleased } from '../../../support/released.js';
 
-const released = await loadReleased<typeof sqlClasses>({
-  commit: releases['1.3.0'].commit,
-  stores: ['mysql/index.ts', 'postgres/index.ts'],
-});
+const released = await loadLastRelease();
 
 const cycle = (store: LockStore) => locked(store, randomUUID(), () => {});
 const expire = (store: LockStore) => store.acquire(randomUUID(), 'token', 1);
@@ -106,7 +98,7 @@ for (const [kind, open] of Object.entries(agedTables)) {
   }
 
   const skip = !released && whyNotReleased;
-  test(`${kind}: 1.3.0 and today's code sweep one table, and exclude each other meanwhile`, {
+  test(`${kind}: the last release and today's code sweep one table, and exclude each other meanwhile`, {
     skip,
   }, async () => {
     assert.ok(released);
@@ -121,13 +113,14 @@ for (const [kind, open] of Object.entries(agedTables)) {
     );
     const tries = [() => released.tryAcquire(old, 'import'), () => tryAcquire(current, 'import')];
     let fence = 0;
-    await eventually('all stale rows are gone', async () => {
+    // A sweep ends once its samples have few stale rows, so some may stay.
+    await eventually('nine in ten stale rows are gone', async () => {
       const [first, second] = tries.reverse();
       await using lease = await first?.();
       assert.ok(lease?.fence && lease.fence > fence);
       fence = lease.fence;
       assert.equal(await second?.(), null);
-      return (await table.count('stale')) === 0;
+      return (await table.count('stale')) < 3_000;
     });
     await Promise.all([released.settled(old), settled(current)]);
     assert.equal(await table.count('young'), 30_001);
