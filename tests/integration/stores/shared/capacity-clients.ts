@@ -301,10 +301,11 @@ export const clientsOf = {
   ],
   dynamodb: [
     [
-      'the AWS SDK',
+      'the AWS SDK, without its own limit of 50 sockets',
       50,
       async ({ port }) => {
-        const client = new DynamoDB(localConfig(port));
+        const requestHandler = { httpAgent: { keepAlive: true, maxSockets: Infinity } };
+        const client = new DynamoDB({ ...localConfig(port), requestHandler });
         return {
           store: new DynamoStore(client, patient),
           request: () => client.listTables(),
