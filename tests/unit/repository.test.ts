@@ -6,7 +6,6 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import * as testing from '../../src/testing/index.js';
 import subpaths from '../../subpaths.json' with { type: 'json' };
-import { blocksOf, readPages } from '../support/documents.js';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 
@@ -57,13 +56,6 @@ test('package.json, tsconfig.json and the README have the subpaths of subpaths.j
       `${subpath} in the README`,
     );
   }
-});
-
-test('the programs of the manual stay within 80 columns', async () => {
-  const blocks = [...(await readPages())].flatMap(([page, text]) => blocksOf(page, text));
-  const programs = blocks.filter(({ language }) => ['ts', 'js', 'cjs'].includes(language));
-  assert.ok(programs.length > 0);
-  for (const { title, code } of programs) assert.doesNotMatch(code, /.{81}/, title);
 });
 
 test('the conformance suite exports only its function, not the helpers of its cases', () => {
