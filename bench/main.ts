@@ -2,6 +2,8 @@
  * Runs the measures named on the command line, or all of them, and prints their tables. Only a run of all, with all
  * contestants, writes RESULTS.md: its figures are of one hour and one state of the code. It writes the file after each
  * measure. After a failure or an interruption, `--resume` runs only the measures that the file lacks.
+ *
+ * It exits with 1 if a measure fails, or contradicts a claim of the README.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -54,21 +56,23 @@ await stop();
 
 const failures = Object.keys(results).filter((name) => results[name]?.failure);
 if (failures.length > 0) console.error(`These measures failed: ${failures.join(', ')}.`);
-process.exit(failures.length > 0 ? 1 : 0);
+const contradictions = Object.values(results).flatMap(({ contradiction }) => contradiction ?? []);
+for (const contradiction of contradictions) console.error(contradiction);
+process.exit(failures.length + contradictions.length > 0 ? 1 : 0);
 
 async function measure(name: string, addresses: Addresses): Promise<Result> {
   const start = performance.now();
   const file = new URL('measure-process.js', import.meta.url);
   const child = fork(file, [name, JSON.stringify(addresses)], { timeout: patience * 60_000 });
-  let tables: string | undefined;
+  let findings: Omit<Result, 'seconds'> | undefined;
   child.on('message', (message: Message) => {
-    if ('tables' in message) tables = message.tables;
-    else
+    if ('progress' in message) {
       console.error(`${String(secondsSince(began)).padStart(4)} s  ${name}  ${message.progress}`);
+    } else findings = message;
   });
   const [code, signal] = await once(child, 'close');
   const seconds = secondsSince(start);
-  if (tables !== undefined) return { seconds, tables };
+  if (findings) return { seconds, ...findings };
   const failure = child.killed
     ? `it had not ended after ${patience} minutes`
     : `its process ended with ${signal ?? `exit code ${code}`}`;

@@ -8,6 +8,8 @@ import { measures } from './measures/index.js';
 export interface Result {
   readonly seconds: number;
   readonly tables?: string;
+  /** How the tables contradict a claim of the README. */
+  readonly contradiction?: string | undefined;
   readonly failure?: string;
 }
 
