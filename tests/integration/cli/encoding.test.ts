@@ -3,8 +3,17 @@ import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { FileStore } from 'dlock-js/file';
 import { execa } from 'execa';
-import { assertLine, cli, fileStore, fresh, needsLinux as skip } from '../../support/command.js';
+import {
+  assertLine,
+  cli,
+  dlock,
+  fileStore,
+  fresh,
+  needsLinux as skip,
+  statusOf,
+} from '../../support/command.js';
 
 /** Runs a shell script that gets the command line of dlock as `"$@"`. Only a shell can pass arbitrary bytes. */
 function shell(script: string, store = fileStore()) {
@@ -28,7 +37,6 @@ describe('64 for text that is not UTF-8, and the command is not run', {
     ['a lone surrogate', `"$@" job -- echo "$(printf '\\355\\240\\200')"`, /: argument 4 is/],
     ['a variable', `SECRET=${latin1} "$@" job -- echo`, /: the variable SECRET is not UTF-8/],
     ['U+FFFD in an argument', `"$@" job -- echo 'a\ufffd'`, /: argument 4 .* contains U\+FFFD/],
-    ['U+FFFD in a variable', `A='a\ufffd' "$@" job -- echo`, /: the variable A .* U\+FFFD/],
     [
       'the name of a variable',
       `env ${latin1}=1 "$@" job -- echo`,
@@ -82,6 +90,31 @@ test('the command runs in a directory whose name is not UTF-8, and gets the righ
   const lines = Buffer.from(stdout).toString('latin1').split('\n');
   assert.equal(lines[0], `${place}/caf\u00e9`);
   assert.ok(lines.includes(`PWD=${place}/caf\u00e9`));
+});
+
+test('a variable with a valid U+FFFD reaches the command', { skip }, async () => {
+  const { exitCode, stdout } = await shell(`A='a\ufffd' "$@" job -- printenv A`);
+  assert.deepEqual([exitCode, stdout], [0, 'a\ufffd\n']);
+});
+
+test('--status and --break reach a lock whose name has U+FFFD', async () => {
+  const [store, name] = [fileStore(), 'M\ufffdller'];
+  await new FileStore(fileURLToPath(store)).acquire(name, 'a'.repeat(32), 600_000);
+  assert.equal((await statusOf([name], { store })).locks[0].holders.length, 1);
+  assertLine(await dlock(['--break', name], { store }), /took "M\ufffdller" from/);
+});
+
+test('without /proc, a variable with U+FFFD is refused', async (t) => {
+  const unshared = ['--mount', 'sh', '-c'];
+  const { failed } = await execa('unshare', [...unshared, 'true'], { reject: false });
+  if (failed) return t.skip('only root may hide /proc');
+  const run = (value: string) => {
+    const script = `mount -t tmpfs none /proc; A=${value} "$@" job -- true`;
+    const how = { env: { DLOCK_STORE: fileStore() }, reject: false, stripFinalNewline: false };
+    return execa('unshare', [...unshared, script, 'sh', process.execPath, cli], how);
+  };
+  assertLine(await run(latin1), /: the variable A is not UTF-8/);
+  assert.equal((await run('é')).exitCode, 0);
 });
 
 test('--help works in an environment that is not UTF-8', async () => {
