@@ -1,4 +1,4 @@
-/** The installed command: on an old Node.js, and by npx. */
+/** The installed command: on an old Node.js, by npx, and on Deno. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -33,16 +33,35 @@ test('npx dlock-js runs the command, since the package has only one', async () =
   assert.deepEqual([outcome.exitCode, outcome.stdout], [3, 'job'], outcome.stderr);
 });
 
-test('on Deno, the watchdog stops the command when dlock is killed', async () => {
-  const script = 'sleep 30 && echo survived & kill -KILL $PPID; wait';
-  const args = ['run', '--allow-all', start, 'killed', '--', 'sh', '-c', script];
-  const { stdout, stderr } = await execa('deno', args, {
+/** Runs a shell script that gets the command line of dlock on Deno as `"$@"`. */
+function onDeno(script: string) {
+  return execa('sh', ['-c', script, 'sh', 'deno', 'run', '--allow-all', start], {
     cwd: consumer.folder,
     preferLocal: true,
     localDir: import.meta.dirname,
     env: { DLOCK_STORE: `file://${consumer.folder}/store`, DENO_NO_UPDATE_CHECK: '1' },
     reject: false,
   });
+}
+
+test('on Deno, the watchdog stops the command when dlock is killed', async () => {
+  const script = 'sleep 30 && echo survived & kill -KILL $PPID; wait';
+  const { stdout, stderr } = await onDeno(`exec "$@" killed -- sh -c '${script}'`);
   assert.equal(stdout, '');
   assert.match(stderr, /dlock has died/);
+});
+
+test('on Deno, the command does not run without a variable that is not UTF-8', {
+  skip: process.platform !== 'linux' && 'only Linux shows the bytes of a variable',
+}, async () => {
+  const { exitCode, stdout, stderr } = await onDeno(`A="$(printf 'caf\\351')" "$@" a -- echo ran`);
+  assert.deepEqual([exitCode, stdout], [64, '']);
+  assert.match(stderr, /the variable A is not UTF-8/);
+});
+
+test('the password stays hidden when Deno quotes a DLOCK_STORE that is not UTF-8', async () => {
+  const url = `"$(printf 'redis://:secret\\351@127.0.0.1:1')"`;
+  const { stderr } = await onDeno(`DLOCK_STORE=${url} "$@" a -- echo ran`);
+  assert.match(stderr, /redis:\/\/\*\*\*@127/);
+  assert.doesNotMatch(stderr, /secret/);
 });

@@ -8,7 +8,7 @@
 /** The first group of each pattern stays visible. */
 const quotes = [
   // Redis quotes the arguments of a command that it does not know. It does not escape them, so the whole line goes.
-  /(\b(?:auth|hello)['`], with args beginning with: )['`][^\n]*/gi,
+  /(\b(?:auth|hello)['`], with args beginning with: )(?!\*{3})\S[^\n]*/gi,
   // AWS quotes the headers of a request whose signature it refuses.
   /(x-amz-security-token:|AWS4-HMAC-SHA256 Credential=) *[^\s,]+/gi,
   // Clients quote the URL of a server. The user goes, too, since `redis://word@host` has the password in that place.

@@ -172,8 +172,7 @@ const proxyHint =
   'if the URL names a proxy, use the address of Redis itself, since a proxy may not support TIME or SCAN';
 
 /**
- * Throws the symptom and a hint if a proxy may have caused the error. Rethrows any other error unchanged. The rest of
- * the message is left out: `dlock` hides everything after "with args beginning with:", and would hide the hint, too.
+ * Throws the symptom and a hint if a proxy may have caused the error. Rethrows any other error unchanged.
  */
 function rethrowWithProxyHint(error: unknown): never {
   const [symptom] = proxySymptom.exec(reasonOf(error)) ?? [];

@@ -65,6 +65,9 @@ for (const [where, error] of Object.entries<Error>({
   'a reply of Redis 5': new ClientError(
     'ERR unknown command `HELLO`, with args beginning with: `3`, `AUTH`, `app`, `sesame`, ',
   ),
+  'a reply without quotes': new ClientError(
+    "ERR unknown command 'HELLO', with args beginning with: 3 AUTH app sesame",
+  ),
   'a URL': withFields({ input: 'postgres://app:open@sesame@host/app' }),
   'a URL without a user': new ClientError('cannot reach redis://sesame@host'),
   'a request that AWS quotes': new ClientError(
