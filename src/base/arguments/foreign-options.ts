@@ -2,16 +2,18 @@
 
 /** Each remedy names the function that it is about, since any function may have been given the option. */
 const table: readonly [library: string, options: string, remedy: string][] = [
-  ['redlock', 'retryCount retryDelay', 'pass "wait" and "waitForStore" to acquire'],
+  ['redlock', 'retryCount', 'pass "wait" and "waitForStore" to acquire, or "attempts" to schedule'],
+  ['redlock', 'retryDelay', 'pass "wait" and "waitForStore" to acquire'],
   ['redlock', 'automaticExtensionThreshold', 'leave it out, since Dlock renews each lease'],
   ['redlock', 'driftFactor', 'leave it out, since Dlock always allows for a drift of 1 %'],
-  ['redis-semaphore', 'acquireTimeout acquireAttemptsLimit', 'pass "wait" to acquire'],
+  ['redis-semaphore', 'acquireTimeout', 'pass "wait" to acquire'],
+  ['redis-semaphore', 'acquireAttemptsLimit', 'pass "wait" to acquire, or "attempts" to schedule'],
   ['redis-semaphore', 'lockTimeout', 'pass "ttl" to acquire'],
   ['redis-semaphore', 'refreshInterval', 'leave it out, since Dlock renews each lease'],
-  ['redis-semaphore', 'retryInterval', 'leave it out, since Dlock decides when to ask again'],
+  ['redis-semaphore', 'retryInterval', 'leave it out for a lock, or pass "retryDelay" to schedule'],
   ['redis-semaphore', 'onLockLost', 'use lease.signal, which aborts when the lease is lost'],
   ['redis-semaphore', 'identifier acquiredExternally', 'call adopt to take over a lease'],
-  ['proper-lockfile', 'retries', 'pass "wait" to acquire'],
+  ['proper-lockfile', 'retries', 'pass "wait" to acquire, or "attempts" to schedule'],
   ['proper-lockfile', 'stale', 'pass "ttl" to acquire'],
   ['proper-lockfile', 'update', 'leave it out, since Dlock renews each lease'],
   ['proper-lockfile', 'onCompromised', 'use lease.signal, which aborts when the lease is lost'],

@@ -46,7 +46,10 @@ for (const [name, call] of Object.entries(calls)) {
   });
 
   test(`${name} gives the hint for an option of another library`, async () => {
-    assert.match(await hintOn('retryCount', call), /redlock, pass "wait" .* to acquire$/);
+    assert.match(
+      await hintOn('retryCount', call),
+      /redlock, pass "wait" .* to acquire, or "attempts" to schedule$/,
+    );
   });
 }
 
@@ -57,16 +60,18 @@ test('a job refuses limit without suggesting it, and calls itself a job', () => 
 });
 
 test('each option of another library in docs/migrating.md gets a hint, and the options that it names work', async () => {
-  const values: Record<string, unknown> = { waitForStore: true, timeZone: 'UTC' };
+  const values: Record<string, unknown> = { waitForStore: true, timeZone: 'UTC', attempts: 3 };
   const options = foreignOptions();
   assert.ok(options.length >= 24);
   for (const option of options) {
     const hint = await hintOn(option);
-    const named = [...hint.matchAll(/"(\w+)"/g)].map(([, each = '']) => each);
-    assert.ok(!named.includes(option), hint);
-    const advised = Object.fromEntries(named.map((each) => [each, values[each] ?? 60_000]));
-    if (hint.endsWith('to schedule')) await scheduleWith(advised);
-    else await (await acquire(store, 'a', advised)).release();
+    for (const advice of hint.split(', or ')) {
+      const named = [...advice.matchAll(/"(\w+)"/g)].map(([, each = '']) => each);
+      assert.ok(!named.includes(option), hint);
+      const advised = Object.fromEntries(named.map((each) => [each, values[each] ?? 60_000]));
+      if (advice.endsWith('to schedule')) await scheduleWith(advised);
+      else await (await acquire(store, 'a', advised)).release();
+    }
   }
 });
 
