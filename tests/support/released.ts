@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as today from 'dlock-js';
 import type { FileStore } from 'dlock-js/file';
+import type { MemcacheStore } from 'dlock-js/memcache';
 import type { MysqlStore } from 'dlock-js/mysql';
 import type { openStore } from 'dlock-js/open';
 import type { PostgresStore } from 'dlock-js/postgres';
@@ -18,13 +19,16 @@ import { skipUnlessRequired } from './servers/install.js';
 /** The commit or tag of the last release, 1.8.0. Only this version runs beside the current code. */
 const lastRelease = 'bfb7c18';
 
-/** The first release of each format of the stored data. These versions only write data, which the current code reads. */
+/**
+ * The first release of each format of the stored data, with what that format has added. These versions only write data,
+ * which the current code reads.
+ */
 export const formats = [
-  { format: 1, commit: 'b9411dd' },
-  { format: 2, commit: 'd52b67e' },
-  { format: 3, commit: 'e746265' },
-  { format: 4, commit: '0c1a324' },
-  { format: 5, commit: 'e0237c7' },
+  { format: 1, commit: 'b9411dd' }, // 1.0.0-rc.1
+  { format: 2, commit: 'd52b67e' }, // a later build of 1.0.0-rc.1: MongoDB, DynamoDB, queues in Memcached and MySQL
+  { format: 3, commit: 'e746265' }, // 1.0.0-rc.2: owner records, marks of broken locks, periods of `schedule`
+  { format: 4, commit: '0c1a324' }, // 1.0.0: intervals, and the records of a job
+  { format: 5, commit: 'e0237c7' }, // 1.6.0: tokens that end in `d10c`
 ];
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
@@ -41,6 +45,7 @@ export type Library = typeof today & {
   openStore: typeof openStore;
   schedule: typeof schedule;
   FileStore: typeof FileStore;
+  MemcacheStore: typeof MemcacheStore;
   MysqlStore: typeof MysqlStore;
   PostgresStore: typeof PostgresStore;
   RedisStore: typeof RedisStore;
@@ -51,6 +56,7 @@ const library = `
   export { openStore } from './src/open/index.ts';
   export { schedule } from './src/schedule/index.ts';
   export { FileStore } from './src/stores/file/index.ts';
+  export { MemcacheStore } from './src/stores/memcache/index.ts';
   export { MysqlStore } from './src/stores/mysql/index.ts';
   export { PostgresStore } from './src/stores/postgres/index.ts';
   export { RedisStore } from './src/stores/redis/index.ts';`;

@@ -19,7 +19,7 @@ const provideMemcached = () => provideServer(memcached);
 /** The integration tests of `npm test`, and their servers. They may import only packages of the root. */
 const quick: Record<string, (() => Promise<unknown>)[]> = {
   'tests/integration/cli/command.test.ts': [provideRedis, provideMemcached],
-  'tests/integration/compatibility/released.test.ts': [provideRedis],
+  'tests/integration/compatibility/released.test.ts': [provideRedis, provideMemcached],
   'tests/integration/stores/file/store.test.ts': [],
   'tests/integration/stores/memcache/store.test.ts': [provideMemcached],
   'tests/integration/stores/postgres/exclusion.test.ts': [providePostgres],
