@@ -1,6 +1,7 @@
 /** Compares the claims under "Why Dlock" in the README with the tables that a measure has just produced. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { measures } from './measures/index.js';
 import { nameOf, type Table } from './table.js';
 
 interface Cell {
@@ -15,7 +16,7 @@ type Cells = (row: string, column: string) => Cell[];
 interface Claim {
   /** Finds the claim in the README. */
   readonly text: RegExp;
-  /** The title of the table that supports it. */
+  /** The last words of the title of the table that supports it. */
   readonly table: string;
   /** Throws if the table contradicts the claim. `figures` are the numbers in the groups of `text`. */
   check(cells: Cells, figures: number[]): void;
@@ -77,7 +78,7 @@ const claims: { readonly [measure: string]: Claim } = {
 
   'scheduled-job': {
     text: /A scheduled job survives failures and deployments/,
-    table: '15 situations',
+    table: 'situations',
     check(cells) {
       assertAll(cells('the runner is killed', 'node-cron'), /not completed/);
       for (const situation of ['the runner is killed', 'a rolling deployment']) {
@@ -100,6 +101,8 @@ const claims: { readonly [measure: string]: Claim } = {
   },
 };
 
+for (const name of Object.keys(claims)) assert.ok(measures[name], `There is no measure ${name}`);
+
 /** Says how the tables of a measure contradict the README. Undefined if they do not. */
 export function contradictionIn(measure: string, tables: readonly Table[]): string | undefined {
   const claim = claims[measure];
@@ -110,7 +113,7 @@ export function contradictionIn(measure: string, tables: readonly Table[]): stri
   );
   if (!quote) return `The README no longer says ${claim.text}. Update bench/claims.ts.`;
   try {
-    const table = tables.find(({ title }) => title === claim.table);
+    const table = tables.find(({ title }) => title.endsWith(claim.table));
     assert.ok(table, `there is no table "${claim.table}"`);
     claim.check(cellsOf(table), quote.slice(1).map(Number));
     return undefined;
