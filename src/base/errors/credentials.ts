@@ -8,6 +8,7 @@
 /** The first group of each pattern stays visible. */
 const quotes = [
   // Redis quotes the arguments of a command that it does not know. It does not escape them, so the whole line goes.
+  // A line that is hidden already stays as it is, since a quorum appends the answers of its other stores.
   /(\b(?:auth|hello)['`], with args beginning with: )(?!\*{3})\S[^\n]*/gi,
   // AWS quotes the headers of a request whose signature it refuses.
   /(x-amz-security-token:|AWS4-HMAC-SHA256 Credential=) *[^\s,]+/gi,
