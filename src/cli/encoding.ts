@@ -9,14 +9,13 @@ import { UsageError } from '../open/errors.js';
 /** Variables that a shell sets to its current directory and the like. Commands do not need them. */
 const setByShells = new Set(['PWD', 'OLDPWD', '_']);
 
-/** @throws UsageError for an argument with U+FFFD. */
-export function refuseInvalidArguments(args: readonly string[]): void {
+/**
+ * @throws UsageError for an argument with U+FFFD, and for an invalid variable. A variable that shells set is deleted
+ * instead.
+ */
+export function refuseInvalidText(args: readonly string[]): void {
   const index = args.findIndex((argument) => argument.includes('\ufffd'));
   if (index >= 0) throw refusal(`argument ${index + 1}`);
-}
-
-/** @throws UsageError for a variable that is not UTF-8. A variable that shells set is deleted instead. */
-export function refuseInvalidVariables(): void {
   for (const variable of invalidVariables()) {
     const [name = ''] = variable.split('=');
     if (!setByShells.has(name)) throw refusal(`the variable ${name}`);

@@ -3,17 +3,8 @@ import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { FileStore } from 'dlock-js/file';
 import { execa } from 'execa';
-import {
-  assertLine,
-  cli,
-  dlock,
-  fileStore,
-  fresh,
-  needsLinux as skip,
-  statusOf,
-} from '../../support/command.js';
+import { assertLine, cli, fileStore, fresh, needsLinux as skip } from '../../support/command.js';
 
 /** Runs a shell script that gets the command line of dlock as `"$@"`. Only a shell can pass arbitrary bytes. */
 function shell(script: string, store = fileStore()) {
@@ -32,6 +23,7 @@ describe('64 for text that is not UTF-8, and the command is not run', {
 }, () => {
   for (const [what, script, named] of [
     ['the name of the lock', `"$@" ${latin1} -- echo`, /: argument 1 is not UTF-8/],
+    ['the name for --break', `"$@" --break ${latin1}`, /: argument 2 is not UTF-8/],
     ['an option', `"$@" --once ${latin1} job -- echo`, /: argument 2 is not UTF-8/],
     ['an argument of the command', `"$@" job -- echo a ${latin1}`, /: argument 5 is not UTF-8/],
     ['a lone surrogate', `"$@" job -- echo "$(printf '\\355\\240\\200')"`, /: argument 4 is/],
@@ -95,13 +87,6 @@ test('the command runs in a directory whose name is not UTF-8, and gets the righ
 test('a variable with a valid U+FFFD reaches the command', { skip }, async () => {
   const { exitCode, stdout } = await shell(`A='a\ufffd' "$@" job -- printenv A`);
   assert.deepEqual([exitCode, stdout], [0, 'a\ufffd\n']);
-});
-
-test('--status and --break reach a lock whose name has U+FFFD', async () => {
-  const [store, name] = [fileStore(), 'M\ufffdller'];
-  await new FileStore(fileURLToPath(store)).acquire(name, 'a'.repeat(32), 600_000);
-  assert.equal((await statusOf([name], { store })).locks[0].holders.length, 1);
-  assertLine(await dlock(['--break', name], { store }), /took "M\ufffdller" from/);
 });
 
 test('without /proc, a variable with U+FFFD is refused', async (t) => {
