@@ -10,7 +10,7 @@ const table: readonly [library: string, options: string, remedy: string][] = [
   ['redis-semaphore', 'acquireAttemptsLimit', 'pass "wait" to acquire, or "attempts" to schedule'],
   ['redis-semaphore', 'lockTimeout', 'pass "ttl" to acquire'],
   ['redis-semaphore', 'refreshInterval', 'leave it out, since Dlock renews each lease'],
-  ['redis-semaphore', 'retryInterval', 'leave it out for a lock, or pass "retryDelay" to schedule'],
+  ['redis-semaphore', 'retryInterval', 'leave it out, or pass "retryDelay" to schedule'],
   ['redis-semaphore', 'onLockLost', 'use lease.signal, which aborts when the lease is lost'],
   ['redis-semaphore', 'identifier acquiredExternally', 'call adopt to take over a lease'],
   ['proper-lockfile', 'retries', 'pass "wait" to acquire, or "attempts" to schedule'],
