@@ -28,6 +28,7 @@ export async function startCluster(): Promise<RedisCluster> {
     const cli = redis.program.replace(/server$/, 'cli');
     await execa(cli, [...create, '--cluster-yes'], { stdin: 'ignore' });
     await eventually('the cluster serves', () => allServe(nodes), 60_000);
+    await eventually('the nodes pass on messages', () => allAreLinked(nodes), 60_000);
   } catch (error) {
     await stop();
     throw error;
@@ -60,6 +61,20 @@ async function allServe(nodes: readonly OwnServer[]): Promise<boolean> {
       known?.match(/slave/g)?.length === 3 &&
       /role:master|link_status:up/.test(replication ?? '')
     );
+  });
+  return (await Promise.all(states)).every(Boolean);
+}
+
+/**
+ * Whether each node knows which peer is behind each of its incoming links. Until then, Valkey drops a published message
+ * and closes the link. The peer identifies itself when it reconnects, so a message from here shortens the wait.
+ */
+async function allAreLinked(nodes: readonly OwnServer[]): Promise<boolean> {
+  const states = nodes.map(async ({ port }) => {
+    await ask(port, 'PUBLISH links ""');
+    const links = (await ask(port, 'CLUSTER LINKS')) ?? '';
+    // Redis 6 lacks this command, and does not drop such messages.
+    return /unknown subcommand/i.test(links) || links.match(/^from/gm)?.length === nodes.length - 1;
   });
   return (await Promise.all(states)).every(Boolean);
 }
