@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import { type Lease, type LockStore, StoreError, tryAcquire } from 'dlock-js';
+import { tokenAfter } from '../base/token.js';
 import { type Context, eventually, short, slack, thief } from './fixture.js';
 
 /** Something took too long, perhaps because the machine stalled. No other failure lets a case run again. */
@@ -74,15 +75,18 @@ export async function assertExpires(
   const validity = new Validity(short);
   await setTtl();
   const latest = performance.now() + short + 3 * step + slack;
+  let token = thief;
   await eventually(`${lock} expires`, async () => {
     const isOverdue = performance.now() > latest;
-    const { granted } = await other.acquire(lock, thief, 60_000);
+    const attempt = await other.acquire(lock, token, 60_000);
+    token = tokenAfter(attempt, token);
+    const { granted } = attempt;
     if (!granted && isOverdue) throw new LateError(`The lock outlasted its ttl of ${short} ms`);
     return granted;
   });
   assert.ok(validity.mayHaveEnded, 'the lock was granted again before its ttl had ended');
   onGrant();
-  assert.equal(await other.release(lock, thief), true);
+  assert.equal(await other.release(lock, token), true);
 }
 
 /** The runs of cases that are in progress, for all stores in this process. */

@@ -50,7 +50,7 @@ export function inspectEtcd(
 
   /**
    * Reads the lock of a listed key, or returns nothing if the key does not belong in the list. The key of a long name
-   * is a NUL and a hash. Other keys with a NUL are owners, places and periods.
+   * is a NUL and a hash. Other keys with a NUL are owners, moves, places and periods.
    */
   function readListed(name: string, start: string): Promise<LockStatus>[] {
     const [, hash] = /^\0([0-9a-f]{64})$/.exec(name) ?? [];

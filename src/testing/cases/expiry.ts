@@ -24,12 +24,12 @@ export const expiry: Case[] = [
     title: 'releasing an expired lease does not take the lock from its next holder',
     async run({ store, other, lock }) {
       const lease = await shortLease(store, lock);
-      await takeWhenFree(other, lock, thief);
+      const next = await takeWhenFree(other, lock, thief);
       assert.equal(await lease.release(), false);
       await lease[asyncDispose]();
       await assertTaken(store, lock);
-      assert.equal(await other.extend(lock, thief, 60_000), true);
-      assert.equal(await other.release(lock, thief), true);
+      assert.equal(await other.extend(lock, next, 60_000), true);
+      assert.equal(await other.release(lock, next), true);
     },
   },
   {
@@ -44,7 +44,7 @@ export const expiry: Case[] = [
       // A third lock shows when the first two have expired. Polling those would replace their expired holder.
       const longer = short + Math.max(step, 100);
       assert.equal((await store.acquire(last, token, longer)).granted, true);
-      await takeWhenFree(other, last, thief);
+      const next = await takeWhenFree(other, last, thief);
       assert.equal(
         await store.extend(extended, token, 60_000),
         false,
@@ -56,7 +56,7 @@ export const expiry: Case[] = [
         'release must return false after the expiry',
       );
       await assertFree(other, extended);
-      assert.equal(await other.release(last, thief), true);
+      assert.equal(await other.release(last, next), true);
     },
   },
 ];

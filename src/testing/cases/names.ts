@@ -1,8 +1,9 @@
 /** Cases about unusual names, and about the shortest and the longest ttl. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { tryAcquire } from 'dlock-js';
-import { altered, assertTaken, type Case, eventually, slack } from '../fixture.js';
+import { type LockStore, tryAcquire } from 'dlock-js';
+import { tokenAfter } from '../../base/token.js';
+import { altered, assertTaken, type Case, eventually, slack, thief } from '../fixture.js';
 
 const longPrefix = 'n'.repeat(999);
 
@@ -48,6 +49,16 @@ const oddNames = [
   `${longPrefix}b`,
   `${longPrefix}é`,
 ];
+
+/** Asserts that the lock is taken. If the store tells for how long, that must be about `ttl` milliseconds. */
+async function assertLasts(store: LockStore, lock: string, ttl: number): Promise<void> {
+  const attempt = await store.acquire(lock, thief, 60_000);
+  const left = attempt.granted ? 0 : (attempt.retryAfter ?? ttl);
+  assert.ok(
+    left > Math.max(0, 0.9 * ttl - 60_000),
+    `a lock with a ttl of ${ttl} ms ends in ${left} ms: keep the whole ttl, or declare maxTtl`,
+  );
+}
 
 export const names: Case[] = [
   {
@@ -111,21 +122,34 @@ export const names: Case[] = [
     essential: true,
     async run({ store, lock, step }) {
       assert.equal((await store.acquire(lock, 'a'.repeat(32), 1)).granted, true);
-      const free = async () => (await store.acquire(lock, 'b'.repeat(32), 60_000)).granted;
+      let token = thief;
+      const free = async () => {
+        const attempt = await store.acquire(lock, token, 60_000);
+        token = tokenAfter(attempt, token);
+        return attempt.granted;
+      };
       await eventually('a ttl of 1 ms expires', free, 3 * step + slack);
-      await store.release(lock, 'b'.repeat(32));
+      await store.release(lock, token);
     },
   },
   {
     title: 'a lock can be acquired and extended for maxTtl, or for ten years without maxTtl',
     essential: true,
     async run({ store, other, lock }) {
-      const ttl = store.maxTtl ?? 10 * 365 * 24 * 3_600_000;
-      const lease = await tryAcquire(store, lock, { ttl });
-      assert.ok(lease);
-      await assertTaken(other, lock);
-      await lease.extend();
-      assert.equal(await lease.release(), true);
+      const longest = store.maxTtl ?? 10 * 365 * 24 * 3_600_000;
+      // In 32 bits, these two ttls would end at once. That shows even in a store without `retryAfter`.
+      for (const ttl of [longest, ...[2 ** 31, 2 ** 32].filter((ms) => ms < longest)]) {
+        const lease = await tryAcquire(store, lock, { ttl });
+        assert.ok(lease);
+        await assertLasts(other, lock, ttl);
+        await lease.extend();
+        await assertLasts(other, lock, ttl);
+        if (store.releaseAfter) {
+          assert.equal(await store.releaseAfter(lock, lease.token, ttl), true);
+          await assertLasts(other, lock, ttl);
+        }
+        assert.equal(await lease.release(), true);
+      }
     },
   },
 ];

@@ -48,8 +48,8 @@ export const persistence: Case[] = [
       assert.equal(await assertGranted(restarted, lock, holder), fence);
       assert.equal(await whenReconnected(() => restarted.extend(lock, holder, long)), true);
       assert.equal(await restarted.release(lock, holder), true);
-      await takeWhenFree(restarted, expiring, thief);
-      assert.equal(await restarted.release(expiring, thief), true);
+      const next = await takeWhenFree(restarted, expiring, thief);
+      assert.equal(await restarted.release(expiring, next), true);
     },
   },
   {

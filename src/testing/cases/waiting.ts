@@ -64,8 +64,7 @@ export const waiting: Case[] = [
         assertSoon('The wait', start, wait + slack);
       }
       await other.release(lock, thief);
-      await takeWhenFree(other, lock, thief);
-      await other.release(lock, thief);
+      await other.release(lock, await takeWhenFree(other, lock, thief));
     },
   },
 ];

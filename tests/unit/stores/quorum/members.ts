@@ -45,15 +45,19 @@ export function memberIn(condition: Condition, memory: LockStore): LockStore {
     acquire: way(memory.acquire.bind(memory)),
     extend: way(memory.extend.bind(memory)),
     release: way(memory.release.bind(memory)),
+    releaseAfter: memory.releaseAfter && way(memory.releaseAfter.bind(memory)),
   });
 }
 
-/** A member that asks `fateOf` what becomes of each request. */
+/** A member that asks `fateOf` what becomes of each request. `releaseAfter` counts as an extension. */
 export function fated(memory: LockStore, fateOf: (operation: Operation) => Fate): LockStore {
+  const releaseAfter = memory.releaseAfter?.bind(memory);
   return altered(memory, {
     acquire: (...request) => fateOf('acquire')(() => memory.acquire(...request)),
     extend: (...request) => fateOf('extend')(() => memory.extend(...request)),
     release: (...request) => fateOf('release')(() => memory.release(...request)),
+    releaseAfter:
+      releaseAfter && ((...request) => fateOf('extend')(() => releaseAfter(...request))),
   });
 }
 

@@ -31,7 +31,7 @@ function connect(): DistantStore {
 async function delayBehind(name: string, ms: number, on = store): Promise<number> {
   await memory.acquire(name, 'holder', hour);
   const end = clock.monotonic() + ms;
-  void pause(ms).then(() => memory.extend(name, 'holder', 0));
+  void pause(ms).then(() => memory.releaseAfter(name, 'holder', 0));
   await using _ = await acquire(on, name);
   return clock.monotonic() - end;
 }
