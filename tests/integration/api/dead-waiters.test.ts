@@ -60,7 +60,7 @@ async function assertLatecomerAsksSoon(store: LockStore, limit: number): Promise
   await store.extend(name, 'holder', patient.ttl);
   assert.ok((await delayOf('early')) > patient.ttl + 6_000, 'behind a lease, each place adds time');
   if (limit === 1) await store.release(name, 'holder');
-  else await store.extend(name, 'holder', 1).then(() => sleep(5));
+  else await store.releaseAfter?.(name, 'holder', 1).then(() => sleep(5));
   const delay = await delayOf('late');
   assert.ok(delay <= 6_010, `${delay} ms`);
 }

@@ -22,8 +22,8 @@ function testLosses(kind: ProxiedClient): void {
   /** Asserts that the lock can be taken long before the ttl of an hour has passed. */
   const hour = 3_600_000;
   const assertComesFree = async (lock: string) => {
-    await takeWhenFree(scene.direct, lock, thief);
-    assert.equal(await scene.direct.release(lock, thief), true);
+    const next = await takeWhenFree(scene.direct, lock, thief);
+    assert.equal(await scene.direct.release(lock, next), true);
   };
   /** Asserts that the result is a lease that excludes others until its release, or a free lock. */
   const assertLeaseOrNothing = async (lock: string, attempt: Promise<Lease | null>) => {
@@ -75,9 +75,9 @@ function testLosses(kind: ProxiedClient): void {
       const struck = proxy[fault](protocol.release);
       await lease?.release().catch((error) => assert.ok(error instanceof StoreError));
       await struck;
-      await takeWhenFree(scene.direct, lock, thief);
+      const next = await takeWhenFree(scene.direct, lock, thief);
       await assertStaysHeld(scene.direct, lock, 500);
-      assert.equal(await scene.direct.release(lock, thief), true);
+      assert.equal(await scene.direct.release(lock, next), true);
     });
 
     test(`an extension ${what} does not end the lease, which is renewed`, async () => {
@@ -169,16 +169,16 @@ function testLosses(kind: ProxiedClient): void {
       assert.ok(lease);
       const holding = proxy.hold(protocol[operation]);
       const outcome =
-        operation === 'release' ? lease.release() : mine.store.extend(lock, lease.token, 1);
+        operation === 'release' ? lease.release() : mine.store.releaseAfter?.(lock, lease.token, 1);
       const held = await holding;
       await scene.direct.release(lock, lease.token);
-      await takeWhenFree(scene.direct, lock, thief);
+      const next = await takeWhenFree(scene.direct, lock, thief);
       // Long enough to notice if the old request had shortened it.
-      assert.equal(await scene.direct.extend(lock, thief, hour), true);
+      assert.equal(await scene.direct.extend(lock, next, hour), true);
       held.letGo();
       assert.equal(await outcome, false);
       await assertStaysHeld(scene.direct, lock, 100 + 3 * step);
-      assert.equal(await scene.direct.release(lock, thief), true);
+      assert.equal(await scene.direct.release(lock, next), true);
     });
   }
 

@@ -33,7 +33,7 @@ function testNetwork(kind: ProxiedClient): void {
       assert.ok(lease);
       const { signal } = lease;
       fail(proxy);
-      await takeWhenFree(scene.direct, what, thief, ({ granted }) => {
+      const next = await takeWhenFree(scene.direct, what, thief, ({ granted }) => {
         if (granted) assert.ok(!lease.held && signal.aborted, 'two leases are held at once');
       });
       assert.ok(signal.reason instanceof LeaseLostError);
@@ -41,7 +41,7 @@ function testNetwork(kind: ProxiedClient): void {
       proxy.accept();
       assert.equal(await lease.release(), false);
       await assertTaken(scene.direct, what);
-      assert.equal(await scene.direct.release(what, thief), true);
+      assert.equal(await scene.direct.release(what, next), true);
     });
   }
 

@@ -47,14 +47,14 @@ for (const { kind, open, fence = false } of stores) {
       assert.equal(await nextMessage(worker), 'held');
       worker.kill('SIGSTOP');
       const stopped = performance.now();
-      await takeWhenFree(store, name, thief);
+      const next = await takeWhenFree(store, name, thief);
       await eventually('the ttl has passed', () => performance.now() - stopped > ttl + 200);
       const answer = nextMessage(worker);
       worker.kill('SIGCONT');
       assert.deepEqual(await answer, { held: false, remaining: 0, aborted: true, released: false });
       assert.equal(await ended(worker), 0);
       await assertTaken(store, name);
-      assert.equal(await store.release(name, thief), true);
+      assert.equal(await store.release(name, next), true);
     });
 
     test('after a process was killed, the next one gets the lock after the ttl, with a higher fence', async (t) => {
@@ -62,10 +62,10 @@ for (const { kind, open, fence = false } of stores) {
       const holder = start(t, 'holder', url, name, `${ttl}`);
       const last = await nextMessage<{ fence?: number }>(holder);
       holder.kill('SIGKILL');
-      await takeWhenFree(store, name, thief, (next) => {
+      const token = await takeWhenFree(store, name, thief, (next) => {
         if (next.granted) assert.equal(Number(next.fence) > Number(last.fence), fence);
       });
-      await store.release(name, thief);
+      await store.release(name, token);
     });
 
     for (const [event, what] of [

@@ -18,7 +18,7 @@ after(() => clearInterval(alive));
 async function assertWorks(holder: LockStore, other: LockStore, name: string) {
   const lease = await acquire(holder, name);
   assert.equal(await tryAcquire(other, name), null);
-  await lease.extend(20_000);
+  await lease.extend(40_000);
   let isQueued = false;
   const watched = altered(other, {
     acquire: async (...request) => {

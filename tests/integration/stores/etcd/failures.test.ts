@@ -35,7 +35,7 @@ describe('etcd of one node', () => {
     const other = new EtcdStore(server.url);
     const lease = await tryAcquire(store, 'left', { ttl: 60_000 });
     assert.equal(await tryAcquire(store, 'left'), null);
-    await lease?.extend(50_000);
+    await lease?.extend(70_000);
     await using _ = await other.watch('left', () => {});
     assert.equal((await other.acquire('left', thief, 60_000, 60_000)).granted, false);
     assert.equal(await other.release('left', thief), false, 'it gives up its place');
@@ -51,7 +51,6 @@ describe('etcd of one node', () => {
   });
 
   test('locks, their expiry and their fences survive a crash of the server', async () => {
-    assert.equal((await store.acquire('kept', 'a'.repeat(32), 60_000)).granted, true);
     const first = await store.acquire('kept', 'a'.repeat(32), 60_000);
     await server.restart();
     assert.equal((await store.acquire('kept', thief, 60_000)).granted, false);
@@ -124,7 +123,7 @@ describe('etcd of one node', () => {
     };
     const holder = 'a'.repeat(32);
     assert.ok((await spoilt(() => stalled.acquire('stalled', holder, 60_000))).granted);
-    assert.equal(await spoilt(() => stalled.extend('stalled', holder, 50_000)), true);
+    assert.equal(await spoilt(() => stalled.extend('stalled', holder, 70_000)), true);
     await using _ = await stalled.watch('stalled', () => {});
     assert.ok(
       'placeFor' in (await spoilt(() => stalled.acquire('stalled', thief, 60_000, 60_000))),

@@ -149,7 +149,8 @@ const endings = {
     await store.acquire('import', thief, minute);
   },
   'is only reserved for that holder': () => store.release('import', holder, holder),
-  'has expired': () => withWallClock(-2 * minute, () => store.extend('import', holder, minute)),
+  'has expired': () =>
+    withWallClock(-2 * minute, () => store.releaseAfter('import', holder, minute)),
 };
 for (const [what, end] of Object.entries(endings)) {
   test(`file: --break changes nothing if the lock ${what}`, async () => {

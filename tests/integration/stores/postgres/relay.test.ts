@@ -151,7 +151,7 @@ describe('postgres: a lock that changes hands within a process', () => {
     const end =
       'SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = $1';
     await own.pool.query(end, [application_name]);
-    await other.extend('deaf', thief, 200);
+    await other.releaseAfter('deaf', thief, 200);
     await eventually('it has the lock', async () => (await ask()).granted);
     assert.equal(await deaf.store.release('deaf', next), true);
     assert.equal((await other.acquire('deaf', heir, 60_000)).granted, true);

@@ -64,8 +64,8 @@ describe('quorum: servers that do not answer', async () => {
     const [a, , , d, e] = servers;
     assert.ok(a && d && e);
     await d.kill();
-    // The dead server may get this attempt after its restart. Its vote then lasts for this ttl, which no renewal shortens.
-    await using lease = await tryAcquire(patient, 'kept', { ttl: 10_000 });
+    // The dead server may get this attempt after its restart. Its vote then lasts for this ttl.
+    await using lease = await tryAcquire(patient, 'kept', { ttl: 6_000 });
     assert.ok(lease);
     await eventually('all four have voted', async () => {
       const votes = await Promise.all([0, 1, 2, 4].map((index) => raw[index]?.get('dlock:kept')));
@@ -73,7 +73,7 @@ describe('quorum: servers that do not answer', async () => {
     });
     await e.freeze();
     const { signal } = lease;
-    await lease.extend(6_000);
+    await lease.extend();
     await a.kill();
     await eventually('it is lost', () => signal.aborted);
     assert.ok(

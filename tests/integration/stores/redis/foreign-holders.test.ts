@@ -1,4 +1,4 @@
-/** A refusal names its holder only if another library seems to hold the lock. The waiting process then polls. */
+/** A refusal names its holder if another library seems to hold the lock. The waiting process then polls. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
@@ -53,10 +53,17 @@ test('under the default prefix, a token without the mark is from an earlier vers
   assert.ok(await holderBehind('1', 'dlock:'));
 });
 
-test('a done period, a broken lock, a shared lock and a reservation are not foreign', async () => {
-  for (const value of ['done', 'broken', '>shared', `>${'a'.repeat(40)}`]) {
+test('a broken lock, a shared lock and a reservation are not foreign', async () => {
+  for (const value of ['broken', '>shared', `>${'a'.repeat(40)}`]) {
     assert.equal(await holderBehind(value, 'app:'), undefined, value);
   }
+});
+
+test('a done period is not foreign', async () => {
+  const [store, name] = [new RedisStore(client), randomUUID()];
+  await store.acquire(name, 'done', minute);
+  assert.equal(Object(await store.acquire(name, 'trying', minute)).holder, 'done');
+  assert.equal(Object(await store.acquire(name, 'waiting', minute, minute)).holder, undefined);
 });
 
 test('a lease has a token that ends in d10c, and is not foreign, even during its minHold', async () => {

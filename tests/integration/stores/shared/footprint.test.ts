@@ -96,7 +96,7 @@ async function wait(store: LockStore, token: string, patience: number): Promise<
 
 async function holdAndExpire(store: LockStore, token: string): Promise<void> {
   await hold(store, token, Infinity);
-  await store.extend('lock', token, 1, Infinity);
+  await store.releaseAfter?.('lock', token, 1, Infinity);
 }
 
 const scenarios: Scenario[] = [

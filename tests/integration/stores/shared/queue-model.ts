@@ -148,7 +148,10 @@ class Comparison {
       case 'extend':
         return [await store.extend(lock, token, ttl), model.extend(token, ttl, 0)];
       case 'expire':
-        return [await sleep(4, await store.extend(lock, token, 1)), model.extend(token, 0, 0)];
+        return [
+          await sleep(4, await store.releaseAfter?.(lock, token, 1)),
+          model.extend(token, 0, 0, { isRelease: true }),
+        ];
       default: {
         const { isAlone, fence } = model.holders.get(token) ?? {};
         const isPassed = verb === 'pass-stale' || (verb === 'pass' && isAlone && fence);
