@@ -1,6 +1,14 @@
 /** Checks whether a body may begin. Each exception here is one that the manual lists. */
 import { must } from '../invariants.js';
-import { type Attempt, type History, hasReported, named, outages, retryPause } from './history.js';
+import {
+  type Attempt,
+  cutOffs,
+  type History,
+  hasReported,
+  named,
+  outages,
+  retryPause,
+} from './history.js';
 
 /** A first attempt within this many milliseconds of the due time gets no pause. */
 const punctual = 1_000;
@@ -64,11 +72,12 @@ function mayBeUnrecorded(
   // If the record has failed, an error follows.
   if (run.reports.findLast((each) => each.member === member)?.what === 'ran') return false;
   const at = end?.at ?? start;
-  if (history.had(['kill', 'stall', 'partition', 'lose replies'], at, Infinity, member))
-    return true;
+  if (history.had(['kill', ...cutOffs], at, Infinity, member)) return true;
   // A server stops recording when it is stopped, or its clock says that the next run is overdue.
   const mayStop = generation.stopped !== undefined || member.clockSteps > 0;
-  return mayStop && history.had(outages, at - store.timeout, Infinity, member);
+  return (
+    mayStop && history.had(['restart', 'freeze', ...cutOffs], at - store.timeout, Infinity, member)
+  );
 }
 
 function checkCount(

@@ -1,7 +1,10 @@
 /** What has happened in a fleet, as its application and its operator see it. Times are true times unless they say otherwise. */
+
+import { doneToken } from '../../../src/base/token-format.js';
 import type { DlockEvents } from '../../../src/index.js';
 import { attemptRecord, type Ending } from '../../../src/schedule/format.js';
-import type { SimulatedServer } from '../server.js';
+import type { Entry } from '../server.js';
+import type { Servers } from '../servers.js';
 import type { World } from '../world.js';
 import type { Member } from './member.js';
 import { type Action, type FleetScript, firstDue, startWall } from './script.js';
@@ -59,28 +62,37 @@ export interface Run {
 }
 
 export interface Fault {
-  readonly kind: Action['do'] | 'data loss';
+  /**
+   * - `blocked`: a late request holds up all others on a connection that keeps their order
+   * - `stray`: a late request or a copy has taken a lock, or has prolonged it
+   * - `split record`: one store of a quorum has a record, one lacks it, and the third does not answer
+   */
+  readonly kind: Action['do'] | 'data loss' | 'blocked' | 'stray' | 'split record';
   readonly from: number;
   readonly to: number;
   /** Undefined: it affects all processes. */
   readonly member?: Member | undefined;
 }
 
+/** The faults that can keep one process from the store for as long as they last. */
+export const cutOffs = ['partition', 'hold requests', 'blocked', 'lose replies', 'stall'] as const;
+
 /** The faults that make requests fail. */
-export const outages = ['restart', 'freeze', 'partition', 'lose replies', 'stall'] as const;
+export const outages = ['restart', 'freeze', 'delay requests', 'split record', ...cutOffs] as const;
 
 export class History {
   readonly script: FleetScript;
   readonly world: World;
+  readonly stores: Servers;
   readonly members: Member[] = [];
+  /** The faults that excuse something. A repeated request is none, nor is the failure of a quorum's minority. */
   readonly faults: Fault[] = [];
   /** The bodies that have begun, and have not ended. */
   readonly running = new Set<Attempt>();
-  readonly #store: SimulatedServer;
   readonly #runs = new Map<string, Run>();
 
-  constructor(script: FleetScript, world: World, store: SimulatedServer) {
-    this.#store = store;
+  constructor(script: FleetScript, world: World, stores: Servers) {
+    this.stores = stores;
     this.script = script;
     this.world = world;
   }
@@ -114,11 +126,42 @@ export class History {
 
   /** When the store learned that an attempt has begun, or has ended in that way. Infinity if it never did. */
   recordedAt({ job, period }: Run, attempt: number, event: 'began' | Ending): number {
-    const record = attemptRecord(job, period, attempt, event);
-    const entry = this.#store.log.find(
-      ({ name, answer }) => name === record && Object(answer).granted,
-    );
-    return entry?.at ?? Infinity;
+    return this.writtenAt(attemptRecord(job, period, attempt, event));
+  }
+
+  /** When the store, or a majority of the quorum, first had a record. Infinity if it never did. */
+  writtenAt(record: string): number {
+    const isWrite = ({ name, token, answer }: Entry) =>
+      name === record && token === doneToken && Object(answer).granted;
+    return -this.stores.majorityTime(({ log }) => -(log.find(isWrite)?.at ?? Infinity));
+  }
+
+  /** Nobody may release what such a request has taken, so it delays the others as the death of a holder does. */
+  noteStrays(): void {
+    for (const entry of this.stores.all.flatMap(({ log }) => log)) {
+      const { stray, received, sentAt = 0, token, holders, at } = entry;
+      const isLate = stray || received - sentAt > this.script.store.timeout;
+      if (isLate && token !== doneToken && holders.some((holder) => holder.token === token))
+        this.faults.push({ kind: 'stray', from: at, to: at });
+    }
+  }
+
+  /** Such a read fails, since it cannot tell whether a majority has the record: see docs/stores/quorum.md. */
+  noteSplitRecords(): void {
+    const isPromptRead = ({ operation, token, at, sentAt = 0 }: Entry) =>
+      operation === 'extend' && token === doneToken && at <= sentAt + this.script.store.latency;
+    const reads = new Map<string, { at: number; yes: Set<string>; no: Set<string> }>();
+    for (const store of this.stores.all) {
+      for (const { name, sentAt, at, answer } of store.log.filter(isPromptRead)) {
+        const read = reads.get(name + sentAt) ?? { at, yes: new Set(), no: new Set() };
+        reads.set(name + sentAt, read);
+        read[answer ? 'yes' : 'no'].add(store.name);
+      }
+    }
+    for (const { at, yes, no } of reads.values()) {
+      if (yes.size === 1 && no.size === 1)
+        this.faults.push({ kind: 'split record', from: at, to: at });
+    }
   }
 
   /** All runs of all jobs that were due by then. */

@@ -1,11 +1,10 @@
 /** One process of the fleet, from its start to its end: the application that calls `schedule`, and its bodies. */
 import type { Lease } from '../../../src/index.js';
 import type { Job, ScheduledRun } from '../../../src/schedule/index.js';
+import { Connection } from '../connection.js';
 import type { CoreCopy } from '../core.js';
 import { must } from '../invariants.js';
 import { SimulatedProcess } from '../process.js';
-import type { SimulatedServer } from '../server.js';
-import { type Fate, Wire } from '../wire.js';
 import { checkBeginning } from './beginnings.js';
 import {
   type Attempt,
@@ -15,12 +14,12 @@ import {
   type Report,
   type Run,
 } from './history.js';
+import { Network } from './network.js';
 import { type Body, startWall } from './script.js';
 
 /** What the processes of a fleet share. */
 export interface Surroundings {
   readonly history: History;
-  readonly store: SimulatedServer;
   random(): number;
   /** Says what the body does that begins now. */
   nextBody(member: Member, run: Run): Body;
@@ -29,7 +28,8 @@ export interface Surroundings {
 
 export class Member {
   readonly process: SimulatedProcess;
-  readonly wire: Wire;
+  readonly network: Network;
+  readonly connection: Connection;
   /** The index of its server in the script. */
   readonly server: number;
   readonly start: number;
@@ -46,16 +46,17 @@ export class Member {
   #byHand: string | undefined;
 
   constructor(server: number, copy: CoreCopy, around: Surroundings) {
-    const { history, store } = around;
-    const { world, script } = history;
+    const { history, random } = around;
+    const { world, script, stores } = history;
     this.#around = around;
     this.server = server;
     this.start = world.now;
     const wall = startWall + world.now + (script.clocks[server] ?? 0);
     const name = `p${history.members.push(this) - 1}`;
     this.process = new SimulatedProcess(name, world, 1, copy, wall);
-    this.wire = new Wire(world, this.process, store, this.#fates(), undefined, script.store);
-    Object.assign(this.wire, { maxAttemptsInFlight: script.store.maxAttemptsInFlight });
+    this.network = new Network(history, this, random);
+    const fates = this.network.fates();
+    this.connection = new Connection(world, this.process, stores, fates, undefined, script.store);
     world.log('started', name);
     copy.core.subscribe('scheduled-run', ({ name, period, outcome, error }) => {
       const isGivenUp = Object(error).code === 'ERR_DLOCK_RUN_GIVEN_UP';
@@ -116,7 +117,7 @@ export class Member {
     this.servedUntil = Math.min(this.servedUntil, world.now);
     this.exitedAt = Math.min(this.exitedAt, world.now);
     this.process.kill();
-    this.wire.abandon();
+    this.connection.abandon();
   }
 
   #stopAll(wait: number): void {
@@ -140,7 +141,7 @@ export class Member {
     const { history } = this.#around;
     const { timetable, options } = history.script;
     return this.process.core.schedule(
-      this.wire,
+      this.connection.store,
       name,
       timetable.pattern,
       (lease, run) => this.#work(generation, lease, run),
@@ -228,20 +229,6 @@ export class Member {
       check();
     } catch (violation) {
       this.#around.fail(violation);
-    }
-  }
-
-  *#fates(): Generator<Fate, never> {
-    const { history, random } = this.#around;
-    const { latency, timeout } = history.script.store;
-    const delay = () => Math.round(((1 + random()) * latency) / 2);
-    for (;;) {
-      const { now } = history.world;
-      const [trouble] = history.faultsIn(['partition', 'lose replies'], now, now, this);
-      const fails = random() < 0.5 ? delay() : 1.5 * timeout;
-      if (trouble?.kind === 'partition') yield { kind: 'request lost', fails };
-      else if (trouble && random() < 0.5) yield { kind: 'reply lost', there: delay(), fails };
-      else yield { kind: 'delivered', there: delay(), back: delay() };
     }
   }
 }

@@ -5,6 +5,7 @@
 import type { CoreCopy, Environment } from '../core.js';
 import { must } from '../invariants.js';
 import { SimulatedServer } from '../server.js';
+import { Servers } from '../servers.js';
 import { longestDelay } from '../trace.js';
 import { randomnessOf, type World } from '../world.js';
 import { type Fault, History, hasReported, hasSucceeded, type Run } from './history.js';
@@ -16,11 +17,12 @@ export class FleetRun {
   readonly #script: FleetScript;
   readonly #world: World;
   readonly #history: History;
-  readonly #store: SimulatedServer;
   readonly #startProcess: (server: number) => void;
   readonly #bodies: Iterator<Body, undefined>;
   /** When the last fault and the last body of the script end, as far as known. */
   #calmAt = firstDue;
+  /** For each store of a quorum that has failed alone. */
+  readonly #failedUntil = new Map<SimulatedServer, number>();
   #isOver = false;
   #failure: unknown;
 
@@ -28,12 +30,12 @@ export class FleetRun {
     const randomness = randomnessOf(script);
     this.#script = script;
     this.#world = world;
-    this.#store = new SimulatedServer('store', this.#world, script.store);
-    this.#history = new History(script, this.#world, this.#store);
+    const names = script.isQuorum ? ['s0', 's1', 's2'] : ['store'];
+    const stores = new Servers(names.map((name) => new SimulatedServer(name, world, script.store)));
+    this.#history = new History(script, world, stores);
     this.#bodies = script.bodies.values();
     const around: Surroundings = {
       history: this.#history,
-      store: this.#store,
       random: randomness.jitter,
       nextBody: (member, run) => this.#nextBody(member, run),
       fail: (violation) => this.fail(violation),
@@ -58,7 +60,7 @@ export class FleetRun {
     const lastReport = () =>
       this.#calmAt + timetable.interval + 4 * options.ttl + this.#history.skew;
     while (this.#world.now < lastReport() && !this.#isAtRest()) await this.#pass(1_000);
-    judge(this.#history, this.#store, this.#calmAt);
+    judge(this.#history, this.#calmAt);
     await this.#stopAll();
     return this.#world.occurred;
   }
@@ -133,6 +135,10 @@ export class FleetRun {
 
   /** @param member undefined while its server is down. */
   #perform(action: Action, member: Member | undefined): void {
+    if ('store' in action) {
+      this.#failOne(action);
+      return;
+    }
     const { ms } = action;
     const isOfFleet = ['deploy', 'reload', 'join', 'restart', 'freeze'].includes(action.do);
     if (!isOfFleet && !member?.isServing) return;
@@ -144,7 +150,7 @@ export class FleetRun {
       affected,
     );
     if (affected) this.#afflict(affected, action);
-    else if (action.do === 'freeze') this.#store.freeze(ms);
+    else if (action.do === 'freeze') for (const store of this.#history.stores.all) store.freeze(ms);
     else if (action.do === 'restart') this.#restart(action);
     else if (action.do === 'join') this.#startProcess(this.#history.members.length);
     else if (action.do === 'reload') {
@@ -158,13 +164,17 @@ export class FleetRun {
     }
   }
 
-  /** The wire of a process reads its own faults from the history. */
+  /** The network of a process reads its partitions and lost replies from the history. */
   #afflict(member: Member, action: Action): void {
     const { ms } = action;
     if (action.do === 'stall') member.process.stall(ms, ms % 2 === 0 ? 'timers' : 'replies');
     if (action.do === 'set clock') {
       member.process.setWall(ms);
       member.clockSteps += Math.abs(ms);
+    }
+    if ('by' in action) {
+      member.network.begin(action);
+      this.#plan(ms + action.by + 2 * this.#script.store.timeout);
     }
     if (action.do === 'run now') member.runByHand('now');
     if (action.do === 'run latest') member.runByHand('latest');
@@ -179,8 +189,8 @@ export class FleetRun {
   }
 
   #restart({ ms, memory }: Extract<Action, { do: 'restart' }>): void {
-    this.#store.restart(ms, memory);
-    if (ms > 0) for (const { wire } of this.#history.members) wire.cut(0);
+    for (const store of this.#history.stores.all) store.restart(ms, memory);
+    if (ms > 0) for (const { connection } of this.#history.members) connection.cut(0);
     if (memory === 'kept') return;
     this.#world.log('data loss', 'store');
     // The store is empty once all its outages are over.
@@ -188,9 +198,27 @@ export class FleetRun {
     this.#note('data loss', Math.max(...ends) - this.#world.now);
   }
 
+  /** The quorum must go on as if nothing had happened, unless a majority has failed. */
+  #failOne({ do: what, ms, store: index }: Extract<Action, { store: number }>): void {
+    const { stores, members } = this.#history;
+    const store = stores.at(index);
+    this.#world.log(what, store.name, () => `${ms}`);
+    if (what === 'freeze one') store.freeze(ms);
+    else {
+      store.restart(ms, 'kept');
+      for (const { connection } of members) connection.cut(0, index);
+    }
+    this.#plan(ms);
+    const { now } = this.#world;
+    this.#failedUntil.set(store, Math.max(now + ms, this.#failedUntil.get(store) ?? 0));
+    const outage = stores.majorityTime((each) => this.#failedUntil.get(each) ?? 0) - now;
+    if (outage > 0) this.#note('freeze', outage);
+  }
+
   #note(kind: Fault['kind'], ms: number, member?: Member): void {
     const { now } = this.#world;
-    this.#history.faults.push({ kind, from: now, to: now + ms, member });
+    if (kind !== 'repeat requests')
+      this.#history.faults.push({ kind, from: now, to: now + ms, member });
     this.#plan(ms);
   }
 }

@@ -35,6 +35,17 @@ const ofAll: fc.Arbitrary<Action> = fc.oneof(
   fc.record({ do: some('set clock' as const), ms: between(-5_000, 25_000) }),
 );
 
+const misdelivery: fc.Arbitrary<Action> = fc.record({
+  do: some('delay requests' as const, 'hold requests' as const, 'repeat requests' as const),
+  ms: duration,
+  by: some(50, 900, 4_000, 12_000, 40_000),
+});
+const ofOneStore: fc.Arbitrary<Action> = fc.record({
+  do: some('freeze one' as const, 'restart one' as const),
+  ms: fc.oneof(duration, some(60_000)),
+  store: fc.nat(2),
+});
+
 const bodies = (action: fc.Arbitrary<Action>): fc.Arbitrary<Body[]> =>
   fc.array(
     fc.record({
@@ -257,6 +268,31 @@ function interrupted(action: fc.Arbitrary<Action>): fc.Arbitrary<Body> {
 
 const nearlyRight = some(0, 0, 5, -300, 400);
 
+/** Has a fault that begins before the first run. Most stores are Dlock's own, some of them behind a wrapper. */
+const troubled = (first: fc.Arbitrary<Action>, further: fc.Arbitrary<Action>) => {
+  const usual = oneJob(further, nearlyRight);
+  const step = fc.record({ after: between(4_000, firstDue), server: fc.nat(2), action: first });
+  return {
+    ...usual,
+    store: fc.record({ ...store, keeps: some(true, true, true, false), isWrapped: fc.boolean() }),
+    steps: fc.tuple(step, usual.steps).map(([step, steps]) => [step, ...steps]),
+  };
+};
+
+const ofLateRequests = fc.oneof(
+  fc.record(troubled(misdelivery, misdelivery)),
+  fc.record(troubled(misdelivery, fc.oneof(misdelivery, ofProcesses, ofAll))),
+);
+
+const onQuorum = (first: fc.Arbitrary<Action>, further: fc.Arbitrary<Action>) =>
+  fc.record({ ...troubled(first, further), isQuorum: some(true) });
+
+const ofQuorum = fc.oneof(
+  onQuorum(ofOneStore, ofProcesses),
+  onQuorum(misdelivery, misdelivery),
+  onQuorum(fc.oneof(ofOneStore, misdelivery), fc.oneof(ofOneStore, misdelivery, ofAll)),
+);
+
 export const ofFleet: fc.Arbitrary<FleetScript> = fc.oneof(
   { weight: 3, arbitrary: fc.record(oneJob(ofProcesses, nearlyRight)) },
   { weight: 1, arbitrary: fc.record(oneJob(ofStore, nearlyRight)) },
@@ -266,4 +302,6 @@ export const ofFleet: fc.Arbitrary<FleetScript> = fc.oneof(
   { weight: 1, arbitrary: ofNewcomers },
   { weight: 3, arbitrary: ofTakeovers },
   { weight: 1, arbitrary: ofBacklog },
+  { weight: 3, arbitrary: ofLateRequests },
+  { weight: 3, arbitrary: ofQuorum },
 );

@@ -2,8 +2,10 @@
  * Runs `schedule` in a simulated fleet. `../simulation.test.ts` describes the machinery and its variables.
  *
  * - `scenarios.ts` generates a script: kills, stops, reloads, deployments, outages, lost replies, a store that forgets, clocks
- *   that differ, bodies that throw, hang or block, runs by hand, and many schedules behind a slow store.
- * - `run.ts` plays it, with a `Member` for each process. They write what they see into the `History`.
+ *   that differ, bodies that throw, hang or block, runs by hand, and many schedules behind a slow store. Requests
+ *   arrive late or twice, and the store may be a quorum whose members fail.
+ * - `run.ts` plays it, with a `Member` for each process. They write what they see into the `History`. The
+ *   `Network` of each decides what happens to its messages.
  * - `beginnings.ts` checks each body that begins, and `verdict.ts` each run at the end. `progress.ts` checks that
  *   each attempt and each report has come in time.
  *

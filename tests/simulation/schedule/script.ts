@@ -24,6 +24,8 @@ export interface FleetScript {
     readonly latency: number;
     readonly maxAttemptsInFlight?: number | undefined;
   };
+  /** Whether the store is a quorum of three such stores. */
+  readonly isQuorum?: boolean;
   /** For each server, how far its clock is ahead. */
   readonly clocks: readonly number[];
   /** What the bodies do, in the order in which they begin. All further ones succeed after `usualBody`. */
@@ -73,9 +75,24 @@ export type Action =
   | { readonly do: 'restart'; readonly ms: number; readonly memory: Memory }
   /** The store answers nothing. */
   | { readonly do: 'freeze'; readonly ms: number }
+  /** One store of a quorum answers nothing, or is down and keeps its data. */
+  | { readonly do: 'freeze one' | 'restart one'; readonly ms: number; readonly store: number }
+  | Misdelivery
   /** The server reaches the store not at all, or loses every other reply. */
   | { readonly do: 'partition' | 'lose replies'; readonly ms: number }
   | { readonly do: 'stall' | 'set clock'; readonly ms: number };
+
+/** For `ms`, the requests of a server go wrong. Each reaches the store, or reaches it again, up to `by` later. */
+export interface Misdelivery {
+  /**
+   * - `delay requests`: one in five is late. It has failed by then, or is still in flight
+   * - `hold requests`: all are late, so the server is cut off as in a partition
+   * - `repeat requests`: all arrive twice, if the store `keeps`
+   */
+  readonly do: 'delay requests' | 'hold requests' | 'repeat requests';
+  readonly ms: number;
+  readonly by: number;
+}
 
 /** The true time at which the first run is due. */
 export const firstDue = 5_000;

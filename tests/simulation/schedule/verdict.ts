@@ -1,8 +1,6 @@
 /** Judges each run when the script is over. Each exception here is one that the manual lists. */
 import { periodLock } from '../../../src/base/arguments/names.js';
-import { doneToken } from '../../../src/base/token-format.js';
 import { must } from '../invariants.js';
-import type { SimulatedServer } from '../server.js';
 import {
   type Attempt,
   type Generation,
@@ -20,7 +18,9 @@ import { checkProgress, checkStops, mayHaveLeft } from './progress.js';
 import { firstDue } from './script.js';
 
 /** @param calmAt when the last fault has ended. A later run may still be in progress. */
-export function judge(history: History, store: SimulatedServer, calmAt: number): void {
+export function judge(history: History, calmAt: number): void {
+  history.noteStrays();
+  if (history.stores.isQuorum) history.noteSplitRecords();
   for (const run of history.dueUntil(calmAt)) {
     checkPause(history, run);
     checkProgress(history, run);
@@ -32,8 +32,7 @@ export function judge(history: History, store: SimulatedServer, calmAt: number):
   checkStops(history);
   for (const run of history.runs) {
     for (const report of run.reports) {
-      if (report.what === 'missed' || report.what === 'given-up')
-        checkMiss(history, store, run, report);
+      if (report.what === 'missed' || report.what === 'given-up') checkMiss(history, run, report);
     }
   }
 }
@@ -142,16 +141,12 @@ function checkGivenUp(history: History, run: Run): void {
   );
 }
 
-function checkMiss(history: History, store: SimulatedServer, run: Run, report: Report): void {
+function checkMiss(history: History, run: Run, report: Report): void {
   const success = run.attempts.find(({ end }) => end?.how === 'succeeded');
   if (!success?.end) return;
   const { options } = history.script;
   const { timeout } = history.script.store;
-  const mark = periodLock(run.job, run.period);
-  const recordedAt = store.log.find(
-    ({ name, token, answer }) =>
-      name === mark && token === doneToken && typeof answer === 'object' && answer.granted,
-  )?.at;
+  const recordedAt = history.writtenAt(periodLock(run.job, run.period));
   // A process that catches a run up counts its `wait` from its own start.
   const isCaughtUp =
     Boolean(options.catchUp) &&
@@ -166,7 +161,7 @@ function checkMiss(history: History, store: SimulatedServer, run: Run, report: R
       Math.max(report.at, success.start),
     ) ||
     history.had(outages, report.at - 2 * timeout, report.at, report.member) ||
-    (recordedAt ?? Infinity) > success.end.at + options.ttl ||
+    recordedAt > success.end.at + options.ttl ||
     (success.start > report.at - timeout && history.skew > 1_000);
   const details = `${named(run)} by ${report.member.process.name}`;
   must(isExcused, 'a run that succeeded is not reported as missed', details);
