@@ -272,4 +272,37 @@ export const scheduleMutants: readonly Mutant[] = [
     text: 'while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);',
     replacement: '',
   },
+  // These need a request that arrives late or twice.
+  {
+    name: 'the record of an attempt is released before it is written',
+    file: 'schedule/records.ts',
+    text: 'await recordOf(this.#plan, name, this.retain).writeRecord();',
+    replacement:
+      'const record = recordOf(this.#plan, name, this.retain); await record.release(); await record.writeRecord();',
+  },
+  {
+    name: 'the mark of a run is released before it is written',
+    file: 'api/once.ts',
+    text: '  const pauses = growingPauses(10, 1_000);',
+    replacement: 'await done.release(); const pauses = growingPauses(10, 1_000);',
+  },
+  // These need a quorum.
+  {
+    name: 'a record that one store of a quorum lacks counts as missing',
+    file: 'stores/quorum/index.ts',
+    text: 'if (!verdict(poll)) return false;',
+    replacement: 'if ((token === doneToken && poll.no.length > 0) || !verdict(poll)) return false;',
+  },
+  {
+    name: 'a record counts as missing if no majority answers',
+    file: 'stores/quorum/index.ts',
+    text: 'if (!verdict(poll)) return false;',
+    replacement: 'if ((token === doneToken && !poll.isWon) || !verdict(poll)) return false;',
+  },
+  {
+    name: 'a record is looked for at only two stores of a quorum',
+    file: 'stores/quorum/index.ts',
+    text: 'const asked = this.#members.map(',
+    replacement: 'const asked = this.#members.slice(token === doneToken ? 1 : 0).map(',
+  },
 ];
