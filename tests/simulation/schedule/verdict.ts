@@ -169,7 +169,7 @@ function checkMiss(history: History, run: Run, report: Report): void {
 
 /** The first run of a fleet that nothing has disturbed begins without the pause of a takeover. */
 function checkPause(history: History, run: Run): void {
-  const { clocks, options } = history.script;
+  const { clocks, options, steps } = history.script;
   const isDisturbed = history.faults.some(
     ({ from }) => from <= run.due + options.ttl + history.skew,
   );
@@ -177,6 +177,9 @@ function checkPause(history: History, run: Run): void {
   if (run.due !== firstDue || isDisturbed || options.catchUp) return;
   // A server whose clock is behind may be checking the lock for the previous run.
   if (Math.max(...clocks) - Math.min(...clocks) > 1_000) return;
+  // Two servers may split the remaining votes of a quorum. A third is then refused, and may win the lock as a standby.
+  const lacksMember = steps.some(({ action }) => 'store' in action);
+  if (lacksMember && history.members.length > 2) return;
   const start = run.attempts[0]?.start ?? Infinity;
   const isPunctual = start < run.due - Math.max(...clocks) + options.ttl;
   must(isPunctual, 'a punctual run gets no pause, even behind a backlog', named(run));
