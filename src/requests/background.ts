@@ -1,7 +1,10 @@
 /** Tracks the background work that may still take or release a lock, so that `settled` can wait for it. */
+import { idlePause } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 
 const works = new WeakMap<LockStore, Set<Promise<void>>>();
+/** How often `settled` has ended for each store. */
+const settlings = new WeakMap<LockStore, number>();
 
 /** Keeps track of `work`, which must never reject, until it ends. */
 export function inBackground(store: LockStore, work: Promise<void>): Promise<void> {
@@ -15,4 +18,19 @@ export function inBackground(store: LockStore, work: Promise<void>): Promise<voi
 export async function backgroundEnded(store: LockStore): Promise<void> {
   const ofStore = works.get(store);
   while (ofStore?.size) await Promise.all(ofStore);
+}
+
+/** Begins optional work after `ms` milliseconds, unless `settled` ends first. The application may then have closed its client. */
+export async function unlessSettled(
+  store: LockStore,
+  ms: number,
+  begin: () => void,
+): Promise<void> {
+  const before = settlings.get(store);
+  await idlePause(ms);
+  if (settlings.get(store) === before) begin();
+}
+
+export function noteSettled(store: LockStore): void {
+  settlings.set(store, (settlings.get(store) ?? 0) + 1);
 }
