@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { inspect } from 'node:util';
+import { pause } from '../../../../src/base/time/clock.js';
 import { adopt, type LockStore, StoreError, settled, tryAcquire } from '../../../../src/index.js';
 import { permanent } from '../../../../src/open/backend.js';
 import { ManagedStore } from '../../../../src/open/managed-store.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 import { altered, assertFree, thief } from '../../../../src/testing/fixture.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
-import { arriveAfter, type Fate, fail, pass } from '../../../support/fates.js';
+import { arriveAfter, type Fate, fail, pass, replyAfter } from '../../../support/fates.js';
 import { cut } from '../../../support/scripted-store.js';
 import { fated, type Memories, memories } from './members.js';
 
@@ -34,6 +35,10 @@ async function contested(): Promise<Memories> {
 /** A member whose acquires have these fates, and `rest` after them. */
 function asked(member: LockStore, fates: Fate[], rest = pass): LockStore {
   return fated(member, (operation) => (operation === 'acquire' ? (fates.shift() ?? rest) : pass));
+}
+
+function failAfter(ms: number): Fate {
+  return (send) => pause(ms).then(() => fail(send));
 }
 
 /** A member that notes the token of each acquire. */
@@ -98,13 +103,39 @@ test("a slow member's grant of an earlier token does not count", async () => {
   for (const member of [one, three]) assert.ok(await member.extend('import', lease.token, 1));
 });
 
-test('a quorum within a quorum leaves no lock behind for a token of its own', async () => {
-  const inner = await contested();
-  const [, two, three] = memories(3);
-  const slow = [two, three].map((member) => asked(member, [], arriveAfter(100)));
-  const store = new QuorumStore([new QuorumStore(inner), ...slow]);
-  const lease = await clock.passing(tryAcquire(store, 'import'));
-  assert.equal(await clock.passing(Promise.resolve(lease?.release())), true);
+test('a lost round releases a vote although the refusal of an earlier request has arrived after its grant', async () => {
+  const [one, two, three] = memories(3);
+  await one.acquire('import', thief, 1);
+  for (const member of [two, three]) await member.acquire('import', thief, 60_000);
+  const others = [two, three].map((each) => asked(each, [failAfter(10)], replyAfter(200)));
+  const store = new QuorumStore([asked(one, [replyAfter(100)]), ...others]);
+  assert.equal(await clock.passing(tryAcquire(store, 'import')), null);
   await clock.passing(settled(store));
-  for (const member of inner) await assertFree(member, 'import');
+  await assertFree(one, 'import');
+});
+
+test('a round waits for a distant member that usually answers, instead of taking a new token', async () => {
+  const [one, two, three] = memories(3);
+  const tokens: string[] = [];
+  const store = new QuorumStore([noting(one, tokens), two, asked(three, [], arriveAfter(300))]);
+  await tryAcquire(store, 'earlier', { renew: false });
+  await clock.advance(300);
+  await two.acquire('import', thief, 60_000);
+  const lease = await clock.passing(tryAcquire(store, 'import', { ttl: 1_000 }));
+  assert.deepEqual(tokens.slice(1), [lease?.token]);
+});
+
+describe('after a lost round of a quorum within a quorum', () => {
+  for (const [what, fates] of Object.entries({ succeeds: [pass], fails: [pass, fail] })) {
+    test(`whose next round ${what}, the lease can be extended and released`, async () => {
+      const [one, ...others] = await contested();
+      const inner = [one, ...others.map((each) => asked(each, [...fates]))];
+      const store = new QuorumStore([new QuorumStore(inner)]);
+      const lease = await clock.passing(tryAcquire(store, 'import'));
+      assert.ok(lease);
+      await clock.passing(lease.extend());
+      assert.equal(await clock.passing(lease.release()), true);
+      for (const member of inner) await assertFree(member, 'import');
+    });
+  }
 });

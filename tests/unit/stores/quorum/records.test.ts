@@ -37,7 +37,7 @@ describe('quorum: if a member lacks the mark of a period', () => {
   const outcomeOn = (members: LockStore[]) =>
     clock.passing(once(new QuorumStore(members), 'import', 'today', () => {}));
 
-  test('`once` restores it there, for the time that is left', async () => {
+  test('a call of `once` restores it there, for the time that is left', async () => {
     const [one, two, three] = memories(3);
     for (const member of [two, three]) await member.acquire(mark, doneToken, 20_000);
     assert.deepEqual(await outcomeOn([one, two, three]), { ran: false, reason: 'done' });
@@ -47,24 +47,31 @@ describe('quorum: if a member lacks the mark of a period', () => {
     assert.equal((await outcomeOn([one, two, three])).ran, true);
   });
 
-  for (const [when, retryAfter] of [
-    ['ends soon', 2_000],
-    ['has an unknown life', undefined],
-  ] as const) {
-    test(`\`once\` does not extend it if it ${when}, since Memcached would restart its whole ttl`, async () => {
-      const [one, ...others] = memories(3);
-      const extended: string[] = [];
-      const marked = others.map((member) =>
-        altered(member, {
-          acquire: async (name, ...rest) =>
-            name === mark
-              ? { granted: false, holder: doneToken, retryAfter }
-              : member.acquire(name, ...rest),
-          extend: async (name) => extended.push(name) > 0,
-        }),
-      );
-      assert.deepEqual(await outcomeOn([one, ...marked]), { ran: false, reason: 'done' });
-      assert.deepEqual(extended, []);
-    });
-  }
+  test('the period is forgotten in time, although the members round its life up and callers keep asking', async () => {
+    // Like etcd, each of these members would restart the whole ttl of a mark that is extended.
+    const members = memories(3).map((memory) =>
+      altered(memory, {
+        acquire: (name, token, ttl) => memory.acquire(name, token, ttl + 2_000),
+        extend: (name, token, ttl) => memory.extend(name, token, name === mark ? 20_000 : ttl),
+      }),
+    );
+    for (const member of members.slice(1)) await member.acquire(mark, doneToken, 20_000);
+    let seconds = 0;
+    for (; seconds < 60 && !(await outcomeOn(members)).ran; seconds++) await clock.advance(1_000);
+    assert.ok(seconds >= 20 && seconds <= 25, `it has run again after ${seconds} seconds`);
+  });
+
+  test('a mark at a minority does not count as done while another token holds the period', async () => {
+    const [one, two, three] = memories(3);
+    await one.acquire(mark, doneToken, day);
+    for (const member of [two, three]) await member.acquire(mark, 'runner', day);
+    assert.deepEqual(await outcomeOn([one, two, three]), { ran: false, reason: 'held' });
+  });
+
+  test('it is not restored just before its end', async () => {
+    const [one, two, three] = memories(3);
+    for (const member of [two, three]) await member.acquire(mark, doneToken, 4_000);
+    assert.deepEqual(await outcomeOn([one, two, three]), { ran: false, reason: 'done' });
+    assert.equal(await one.extend(mark, doneToken, 1), false);
+  });
 });
