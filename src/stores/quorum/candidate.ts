@@ -13,9 +13,13 @@ import type { VoteRequest } from './votes.js';
 export class Candidate {
   /** What the members are asked for, with the current token. */
   request: VoteRequest;
+  /** The last answer of each member, which may still be on its way. */
+  readonly answers = new Map<Member, Promise<Attempt>>();
   readonly #timeLimit: number;
   /** The last release at each member. Until that has succeeded, the member would refuse the new token. */
   readonly #releases = new Map<Member, Promise<unknown>>();
+  /** The members that are being asked again, because they have granted the token of an earlier round. */
+  readonly #catchingUp = new Set<Member>();
   #hasEnded = false;
 
   /** @param timeLimit how long a member may take to answer, in milliseconds. */
@@ -25,7 +29,18 @@ export class Candidate {
   }
 
   /** Asks a member for its vote. Until the attempt ends, a grant is always for the current token. */
-  async ask(member: Member): Promise<Attempt> {
+  ask(member: Member): Promise<Attempt> {
+    const answer = this.#ask(member);
+    this.answers.set(member, answer);
+    return answer;
+  }
+
+  /** Whether a slow member is about to vote on the current token. With another token, it would fall behind again. */
+  get awaitsSlowMember(): boolean {
+    return this.#catchingUp.size > 0;
+  }
+
+  async #ask(member: Member): Promise<Attempt> {
     if (this.#releases.has(member)) await this.#releases.get(member);
     if (this.#hasEnded) throw new Error('the attempt has ended');
     const { request } = this;
@@ -33,7 +48,8 @@ export class Candidate {
     if (!answer.granted || request === this.request || this.#hasEnded) return answer;
     // A slow member has granted the token of an earlier round. The release of that round may have overtaken the request.
     this.#release(member, request);
-    return this.ask(member);
+    this.#catchingUp.add(member);
+    return this.#ask(member).finally(() => this.#catchingUp.delete(member));
   }
 
   /**

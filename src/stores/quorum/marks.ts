@@ -1,6 +1,8 @@
 /** The marks of finished periods, which nobody renews or releases. */
+import { clock } from '../../base/time/clock.js';
 import { doneToken } from '../../base/token-format.js';
 import type { Attempt } from '../../store.js';
+import type { Candidate } from './candidate.js';
 import type { Member } from './member.js';
 
 /**
@@ -9,18 +11,24 @@ import type { Member } from './member.js';
  */
 const shortestRestoredLife = 5_000;
 
-/** Whether a majority of the members has refused a lock because it is the mark of a period. */
-export function isMarked(answers: readonly Attempt[], majority: number): boolean {
-  return answers.filter((each) => !each.granted && each.holder === doneToken).length >= majority;
+/** How many members have refused a lock because it is the mark of a period. */
+export function countMarks(answers: readonly Attempt[]): number {
+  return answers.filter((each) => !each.granted && each.holder === doneToken).length;
 }
 
-/** Writes a mark in the background to the members that have lost it, for the `life` that it has left at the others. */
-export function restoreMark(
-  members: readonly Member[],
-  { name, life }: { name: string; life: number },
-  timeLimit: number,
-): void {
-  if (life < shortestRestoredLife) return;
-  const request = { name, token: doneToken, ttl: Math.floor(life), isShared: false };
-  for (const member of members) member.acquire(request, timeLimit).catch(() => {});
+/**
+ * Writes a mark again to the members that have lost it, and have therefore granted the lock to `candidate`. This happens
+ * in the background, as their answers arrive.
+ *
+ * @param life for how many milliseconds the other members keep the mark.
+ */
+export function restoreMark(candidate: Candidate, life: number, timeLimit: number): void {
+  const end = clock.monotonic() + life;
+  const restore = async (member: Member, answer: Promise<Attempt>) => {
+    if (!(await answer).granted) return;
+    const ttl = Math.floor(end - clock.monotonic());
+    const request = { name: candidate.request.name, token: doneToken, ttl, isShared: false };
+    if (ttl >= shortestRestoredLife) await member.acquire(request, timeLimit);
+  };
+  for (const [member, answer] of candidate.answers) restore(member, answer).catch(() => {});
 }

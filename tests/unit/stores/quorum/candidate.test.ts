@@ -114,16 +114,17 @@ test('a lost round releases a vote although the refusal of an earlier request ha
   await assertFree(one, 'import');
 });
 
-test('a round waits for a distant member that usually answers, instead of taking a new token', async () => {
-  const [one, two, three] = memories(3);
-  const tokens: string[] = [];
-  const store = new QuorumStore([noting(one, tokens), two, asked(three, [], arriveAfter(300))]);
-  await tryAcquire(store, 'earlier', { renew: false });
-  await clock.advance(300);
-  await two.acquire('import', thief, 60_000);
-  const lease = await clock.passing(tryAcquire(store, 'import', { ttl: 1_000 }));
-  assert.deepEqual(tokens.slice(1), [lease?.token]);
-});
+for (const roundTrip of [30, 70, 150, 300]) {
+  test(`a member that is ${roundTrip} ms away decides in less than four round trips`, async () => {
+    const [one, two, three] = memories(3);
+    const store = new QuorumStore([one, two, fated(three, () => arriveAfter(roundTrip))]);
+    await two.acquire('import', thief, 60_000);
+    const start = clock.monotonic();
+    assert.ok(await clock.passing(tryAcquire(store, 'import')));
+    const elapsed = clock.monotonic() - start;
+    assert.ok(elapsed < 4 * roundTrip, `${elapsed} ms`);
+  });
+}
 
 describe('after a lost round of a quorum within a quorum', () => {
   for (const [what, fates] of Object.entries({ succeeds: [pass], fails: [pass, fail] })) {

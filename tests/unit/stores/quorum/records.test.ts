@@ -8,7 +8,8 @@ import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 import { Votes } from '../../../../src/stores/quorum/votes.js';
 import { altered } from '../../../../src/testing/fixture.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
-import { memories } from './members.js';
+import { arriveAfter } from '../../../support/fates.js';
+import { fated, memories } from './members.js';
 
 const clock = useFakeClock();
 const day = 24 * 3_600_000;
@@ -47,6 +48,14 @@ describe('quorum: if a member lacks the mark of a period', () => {
     assert.equal((await outcomeOn([one, two, three])).ran, true);
   });
 
+  test('it is also restored at a member that answers after the majority', async () => {
+    const [one, two, three] = memories(3);
+    for (const member of [two, three]) await member.acquire(mark, doneToken, day);
+    await outcomeOn([fated(one, () => arriveAfter(100)), two, three]);
+    await clock.advance(1_000);
+    assert.equal(await one.extend(mark, doneToken, 1), true);
+  });
+
   test('the period is forgotten in time, although the members round its life up and callers keep asking', async () => {
     // Like etcd, each of these members would restart the whole ttl of a mark that is extended.
     const members = memories(3).map((memory) =>
@@ -74,4 +83,20 @@ describe('quorum: if a member lacks the mark of a period', () => {
     assert.deepEqual(await outcomeOn([one, two, three]), { ran: false, reason: 'done' });
     assert.equal(await one.extend(mark, doneToken, 1), false);
   });
+});
+
+test('quorum: a slow member does not prolong a mark, if another member has no releaseAfter and names no holder', async () => {
+  const [one, two, three] = memories(3);
+  const custom = altered(one, {
+    acquire: async (...request) => ({ ...(await one.acquire(...request)), holder: undefined }),
+    extend: one.releaseAfter.bind(one),
+    releaseAfter: undefined,
+  });
+  const store = new QuorumStore([custom, two, fated(three, () => arriveAfter(20))]);
+  const ask = () => clock.passing(once(store, 'import', 'today', () => {}, { retain: 10_000 }));
+  assert.equal((await ask()).ran, true);
+  await clock.advance(9_000);
+  assert.equal((await ask()).ran, false);
+  await clock.advance(2_000);
+  assert.equal((await ask()).ran, true);
 });
