@@ -11,19 +11,26 @@ import type { Member } from './member.js';
  */
 const shortestRestoredLife = 5_000;
 
-/** How many members have refused a lock because it is the mark of a period. */
-export function countMarks(answers: readonly Attempt[]): number {
-  return answers.filter((each) => !each.granted && each.holder === doneToken).length;
+/** The refusals that name the mark of a period. */
+export function marksIn(answers: readonly Attempt[]): (Attempt & { granted: false })[] {
+  return answers.flatMap((each) => (!each.granted && each.holder === doneToken ? each : []));
 }
 
 /**
- * Writes a mark again to the members that have lost it, and have therefore granted the lock to `candidate`. This happens
- * in the background, as their answers arrive.
+ * Writes a mark again to the members that have lost it, and have therefore granted the lock to `candidate`. It lasts as
+ * long as the shortest mark among `refusals`.
  *
- * @param life for how many milliseconds the other members keep the mark.
+ * This happens in the background, as the answers arrive. If it overtakes the release of the candidate's vote, it is
+ * refused, and the next attempt tries again.
  */
-export function restoreMark(candidate: Candidate, life: number, timeLimit: number): void {
-  const end = clock.monotonic() + life;
+export function restoreMark(
+  candidate: Candidate,
+  refusals: readonly Attempt[],
+  timeLimit: number,
+): void {
+  const lives = marksIn(refusals).flatMap(({ retryAfter }) => retryAfter ?? []);
+  if (lives.length === 0) return;
+  const end = clock.monotonic() + Math.min(...lives);
   const restore = async (member: Member, answer: Promise<Attempt>) => {
     if (!(await answer).granted) return;
     const ttl = Math.floor(end - clock.monotonic());

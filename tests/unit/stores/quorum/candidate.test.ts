@@ -114,7 +114,7 @@ test('a lost round releases a vote although the refusal of an earlier request ha
   await assertFree(one, 'import');
 });
 
-for (const roundTrip of [30, 70, 150, 300]) {
+for (const roundTrip of [30, 70, 150, 300, 400]) {
   test(`a member that is ${roundTrip} ms away decides in less than four round trips`, async () => {
     const [one, two, three] = memories(3);
     const store = new QuorumStore([one, two, fated(three, () => arriveAfter(roundTrip))]);

@@ -48,12 +48,15 @@ describe('quorum: if a member lacks the mark of a period', () => {
     assert.equal((await outcomeOn([one, two, three])).ran, true);
   });
 
-  test('it is also restored at a member that answers after the majority', async () => {
+  test('it is also restored at a member that answers after the majority, for the shortest life', async () => {
     const [one, two, three] = memories(3);
-    for (const member of [two, three]) await member.acquire(mark, doneToken, day);
+    await two.acquire(mark, doneToken, day);
+    await three.acquire(mark, doneToken, 10_000);
     await outcomeOn([fated(one, () => arriveAfter(100)), two, three]);
     await clock.advance(1_000);
     assert.equal(await one.extend(mark, doneToken, 1), true);
+    await clock.advance(10_000);
+    assert.equal(await one.extend(mark, doneToken, 1), false);
   });
 
   test('the period is forgotten in time, although the members round its life up and callers keep asking', async () => {
