@@ -5,6 +5,7 @@ import type { Entry, Request } from './server.js';
 import type { Servers } from './servers.js';
 import type { TokenHistory } from './token-history.js';
 import { type Call, label } from './tracked-lease.js';
+import { grace } from './wire.js';
 import type { World } from './world.js';
 
 /** What was known when a call began. */
@@ -92,7 +93,10 @@ export class FailedReleases {
         .slice(from)
         .some((entry) => entry.token === token && entry.operation === 'release');
       const isOurs = this.#tokens.handedOverAt(token) === undefined;
-      return isOurs && !cameLate && attempts.every(isKeptOut);
+      // After its ttl, the process no longer releases the lock. Only the rounding of the store has kept it for longer.
+      const { at = Infinity, ttl = 0 } = this.#servers.at(0).lastSuccess(token) ?? {};
+      const isOver = at + ttl * grace <= last.at;
+      return isOurs && !cameLate && !isOver && attempts.every(isKeptOut);
     };
     const details = (token: string) => `${what} was refused only by ${label(token, process)}`;
     for (const token of failed) {
