@@ -957,6 +957,22 @@ export const regressions: readonly { readonly title: string; readonly script: An
       ],
     },
   },
+  {
+    title: 'a burst releases the grant of a caller that has left',
+    script: {
+      seed: 0,
+      server: { ...server, shares: true },
+      processes: [{ ...steady, maxAttemptsInFlight: 100, fates: [prompt, slow, slow, slow] }],
+      steps: [
+        ...[undefined, undefined, 30, undefined].map((abortAfter) => ({
+          after: 0,
+          process: 0,
+          action: { ...reader, limit: Infinity, hold: 200, abortAfter },
+        })),
+        { after: 500, process: 0, action: take },
+      ],
+    },
+  },
   ...fleetRegressions,
 ];
 

@@ -102,7 +102,7 @@ export const sharingMutants: readonly Mutant[] = [
     name: 'a burst keeps a lease whose caller has left',
     file: 'waiting/bursts.ts',
     text: 'return caller.resolve(lease);',
-    replacement: 'return true;',
+    replacement: 'caller.resolve(lease); return true;',
   },
   {
     name: 'a burst serves its last caller first',
