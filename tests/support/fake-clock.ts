@@ -10,7 +10,11 @@ import { type Clock, type TimerKind, useClock } from '../../src/base/time/clock.
 export function useFakeClock(): FakeClock {
   const clock = new FakeClock();
   beforeEach(() => clock.install());
-  afterEach(() => useClock());
+  afterEach(async () => {
+    // Otherwise a background release could set a real timer, and continue on the clock of a later test.
+    await settled();
+    useClock();
+  });
   return clock;
 }
 
