@@ -1,5 +1,4 @@
-# Tests the sources on the versions of Node.js below. Each of those jobs also tests the packed package on
-# Node.js 20.11 and 26, Bun and Deno; at night also on 22 and 24.
+# Tests the sources on Node.js 26, and the packed package also on Node.js 26.0, Bun and Deno.
 name: CI
 
 on:
@@ -29,24 +28,21 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci --ignore-scripts
       - run: .ci/prepare
       - run: .ci/static
 
   test:
-    name: Node ${{ matrix.node }}, ${{ matrix.redis }}
+    name: ${{ matrix.redis }}
     runs-on: ubuntu-24.04 # later images have no conda
     timeout-minutes: ${{ inputs.all-cases && 90 || 45 }}
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24, 26]
-        redis: ["redis:7"]
-        # Clusters, replicas, Sentinel and TLS still use Redis in this job.
-        include:
-          - { node: 24, redis: "valkey/valkey:8" }
+        # Clusters, replicas, Sentinel and TLS use Redis in both jobs.
+        redis: ["redis:7", "valkey/valkey:8"]
     env:
       DLOCK_TEST_REDIS_IMAGE: ${{ matrix.redis }}
       DLOCK_TEST_MEMCACHED_IMAGE: memcached:1.6
@@ -57,7 +53,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: npm ci --ignore-scripts
       - uses: ./.github/actions/servers
@@ -91,7 +87,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci --ignore-scripts
       - run: docker pull --quiet "$DLOCK_TEST_MYSQL_IMAGE"
@@ -104,7 +100,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci --ignore-scripts
       - run: npm run test:unit -- --experimental-test-coverage '--test-coverage-include=src/**'

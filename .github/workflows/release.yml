@@ -28,7 +28,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           # The npm that it brings knows trusted publishing.
-          node-version: 24
+          node-version: 26
           registry-url: https://registry.npmjs.org
           cache: npm
       - run: .ci/releasable "$GITHUB_REF_NAME"

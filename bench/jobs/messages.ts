@@ -6,8 +6,7 @@ export const work = 5_000;
 export const shutdownWait = 500;
 
 export type Order =
-  | { readonly type: 'schedule'; readonly pattern: string }
-  | { readonly type: 'throw' };
+  { readonly type: 'schedule'; readonly pattern: string } | { readonly type: 'throw' };
 
 export interface Happening {
   readonly type:

@@ -7,19 +7,13 @@ import manifest from '../../package.json' with { type: 'json' };
 import { exitCodes } from './exit-status.js';
 import { hideStderr } from './output/mute.js';
 
-const [required = ''] = /\d+\.\d+/.exec(manifest.engines.node) ?? [];
+const [required = ''] = /\d+/.exec(manifest.engines.node) ?? [];
 
-if (isOlder(process.versions.node, required)) {
+if (Number.parseInt(process.versions.node, 10) < Number(required)) {
   const found = `this is ${process.versions.node}, ${process.execPath}`;
   process.stderr.write(`dlock: Node.js ${required} or later is needed; ${found}\n`);
   process.exitCode = exitCodes.internalError;
 } else {
   hideStderr();
   void import('./main.js');
-}
-
-function isOlder(version: string, required: string): boolean {
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  const [requiredMajor = 0, requiredMinor = 0] = required.split('.').map(Number);
-  return major < requiredMajor || (major === requiredMajor && minor < requiredMinor);
 }

@@ -10,7 +10,7 @@ import { startCluster } from '../support/servers/cluster.js';
 import { withoutMongodb as skip } from '../support/servers/mongodb.js';
 import { startPostgres } from '../support/servers/postgres.js';
 import { startRedis } from '../support/servers.js';
-import { Consumer, nodeOf, runtimes, testedVersions } from './consumer.js';
+import { Consumer, runtimes, testedVersions } from './consumer.js';
 
 const oldest = {
   '@aws-sdk/client-dynamodb': '3.521.0',
@@ -64,11 +64,10 @@ test('the oldest clients', { skip }, async (t) => {
   });
 });
 
-// It needs a newer Node.js than the other tests do.
-test("mongodb 8 takes locks through openStore, and as the application's client", {
+test("mongodb 7 takes locks through openStore, and as the application's client", {
   skip,
 }, async () => {
-  await using consumer = await Consumer.create({ mongodb: '^8' });
+  await using consumer = await Consumer.create({ mongodb: '^7' });
   await consumer.add('package/consumers/opened.mjs', 'opened.mjs');
   await consumer.write(
     'mongodb.mjs',
@@ -83,7 +82,7 @@ test("mongodb 8 takes locks through openStore, and as the application's client",
     console.log('own client');`,
   );
   const args = urls.filter((url) => url.startsWith('mongodb:'));
-  const printed = await consumer.run('mongodb.mjs', { runtime: await nodeOf('24'), args });
+  const printed = await consumer.run('mongodb.mjs', { args });
   assert.equal(printed, 'mongodb\nown client');
 });
 

@@ -119,18 +119,18 @@ describe('TypeScript', { concurrency: 2 }, () => {
     }
   });
 
-  for (const { target, version, native } of [
-    { target: 'ES2022', version: oldestNode, native: false },
-    { target: 'ESNext', version: '24', native: true },
+  for (const { target, native } of [
+    { target: 'ES2022', native: false },
+    { target: 'ESNext', native: true },
   ]) {
     const how = native ? 'as it is' : `lowered to ${target}`;
-    test(`await using works on Node.js ${version}, ${how}`, async () => {
+    test(`await using works on Node.js ${oldestNode}, ${how}`, async () => {
       const outDir = target.toLowerCase();
       const emit = { noEmit: false, outDir, target, lib: [target], skipLibCheck: true };
       await consumer.compile(['await-using.ts'], { module: 'nodenext', ...emit });
       const written = await consumer.read(`${outDir}/await-using.js`);
       assert.equal(/await using lease =/.test(written), native);
-      await consumer.run(`${outDir}/await-using.js`, { runtime: await nodeOf(version) });
+      await consumer.run(`${outDir}/await-using.js`, { runtime: await nodeOf(oldestNode) });
     });
   }
 });

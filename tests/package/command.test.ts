@@ -9,7 +9,7 @@ const consumer = await Consumer.create();
 after(() => consumer[Symbol.asyncDispose]());
 const start = join(consumer.installed, 'dist/cli/start.js');
 
-for (const version of process.env.DLOCK_ALL_CASES ? ['14', '18', '20.3'] : ['18']) {
+for (const version of process.env.DLOCK_ALL_CASES ? ['14', '18', '24'] : ['18']) {
   test(`70 on Node.js ${version}, with the version that dlock needs`, async () => {
     const [node] = await nodeOf(version);
     const outcome = await execa(node, [start, '--version'], { reject: false });
@@ -17,7 +17,7 @@ for (const version of process.env.DLOCK_ALL_CASES ? ['14', '18', '20.3'] : ['18'
     assert.equal(outcome.stdout, '');
     assert.match(
       outcome.stderr,
-      /^dlock: Node\.js 20\.\d+ or later is needed; this is \d[\d.]+, \/.*\/node$/,
+      /^dlock: Node\.js 26 or later is needed; this is \d[\d.]+, \/.*\/node$/,
     );
     assert.ok(outcome.stderr.includes(node));
   });

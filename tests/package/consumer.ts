@@ -140,9 +140,9 @@ const strictest = {
 /** The command that runs a script: a program and its first arguments. The path of the script is appended. */
 export type Runtime = readonly [program: string, ...words: string[]];
 
-/** The oldest version of Node.js in the `engines` of package.json: `20.11.0`. */
+/** The oldest version of Node.js in the `engines` of package.json: `26.0.0`. */
 const { engines } = await readManifest(repository);
-export const oldestNode = `${engines.node.replace('>=', '')}.0`;
+export const oldestNode = `${engines.node.replace('>=', '')}.0.0`;
 
 const found = new Map<string, Promise<Runtime>>();
 
@@ -162,17 +162,10 @@ async function findNode(version: string): Promise<Runtime> {
   return [await command(tmpdir(), 'npx', [...options, ...print]), '--expose-gc'];
 }
 
-/**
- * All runtimes that the package supports. Bun and Deno are packages as well, listed in this folder's package.json.
- * The versions between the oldest and the latest Node.js run only with DLOCK_ALL_CASES.
- */
+/** All runtimes that the package supports. Bun and Deno are packages as well, listed in this folder's package.json. */
 export const runtimes: Readonly<Record<string, () => Promise<Runtime>>> = {
   [`Node.js ${oldestNode}`]: () => nodeOf(oldestNode),
-  ...(process.env.DLOCK_ALL_CASES && {
-    'Node.js 22': () => nodeOf('22'),
-    'Node.js 24': () => nodeOf('24'),
-  }),
-  'Node.js 26': () => nodeOf('26'),
+  [`Node.js ${process.versions.node}`]: async () => [process.execPath, '--expose-gc'],
   Bun: async () => ['bun', '--expose-gc'],
   Deno: async () => ['deno', 'run', '--allow-all', '--v8-flags=--expose-gc'],
 };

@@ -42,13 +42,9 @@ for (const [name, find] of Object.entries(runtimes)) {
   });
 }
 
-for (const version of process.env.DLOCK_ALL_CASES ? [oldestNode, '26'] : ['26']) {
-  test(`the conformance suite runs on Node.js ${version}`, async () => {
-    const runtime = await nodeOf(version);
-    const scripts = ['suite.mjs', 'suite.cjs'];
-    const runs = scripts.map((script) =>
-      consumer.runConsumer(script, { runtime, timeout: 300_000 }),
-    );
-    for (const output of await Promise.all(runs)) assert.match(output, /pass [1-9]\d/);
-  });
-}
+test(`the conformance suite runs on Node.js ${oldestNode}`, async () => {
+  const runtime = await nodeOf(oldestNode);
+  const scripts = ['suite.mjs', 'suite.cjs'];
+  const runs = scripts.map((script) => consumer.runConsumer(script, { runtime, timeout: 300_000 }));
+  for (const output of await Promise.all(runs)) assert.match(output, /pass [1-9]\d/);
+});

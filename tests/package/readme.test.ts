@@ -27,17 +27,15 @@ before(async () => {
   await type(shown(/npm install ~[^`]*/), project, { npm_config_prefer_offline: 'true' });
 });
 
-for (const version of [oldestNode, '24']) {
-  for (const file of ['import.mts', 'import.mjs']) {
-    test(`of two copies of ${file}, one imports, on Node.js ${version}`, async () => {
-      const [program, session] = blocks.filter(({ code }) => code.includes(file));
-      assert.ok(program && session);
-      // On a busy machine, the two processes may start seconds apart.
-      await writeFile(join(project, file), program.code.replace('2_000', '10_000'));
-      const [line = '', ...output] = session.code.trim().split('\n');
-      const [node] = await nodeOf(version);
-      const env = { PATH: `${dirname(node)}:${process.env.PATH}` };
-      assert.equal(await type(line.replace('$ ', ''), project, env), output.join('\n'));
-    });
-  }
+for (const file of ['import.mts', 'import.mjs']) {
+  test(`of two copies of ${file}, one imports, on Node.js ${oldestNode}`, async () => {
+    const [program, session] = blocks.filter(({ code }) => code.includes(file));
+    assert.ok(program && session);
+    // On a busy machine, the two processes may start seconds apart.
+    await writeFile(join(project, file), program.code.replace('2_000', '10_000'));
+    const [line = '', ...output] = session.code.trim().split('\n');
+    const [node] = await nodeOf(oldestNode);
+    const env = { PATH: `${dirname(node)}:${process.env.PATH}` };
+    assert.equal(await type(line.replace('$ ', ''), project, env), output.join('\n'));
+  });
 }

@@ -33,8 +33,7 @@ test("RedisStore works with a function that calls Bun's own client", async () =>
   assert.equal(await consumer.runConsumer('bun-redis.mjs', options), 'true');
 });
 
-const native = ['Node.js 24', 'Node.js 26', 'Bun', 'Deno'];
-for (const [name, find] of Object.entries(runtimes).filter(([name]) => native.includes(name))) {
+for (const [name, find] of Object.entries(runtimes)) {
   test(`await using works on ${name}, in TypeScript without compiling`, async () => {
     await consumer.runConsumer('await-using.ts', { runtime: await find() });
   });
@@ -72,13 +71,12 @@ for (const [name, find] of Object.entries(runtimes)) {
   });
 }
 
-for (const name of ['Node.js 24', 'Node.js 26'].filter((each) => each in runtimes)) {
-  test(`the store of docs/custom-store.md works with the SQLite of ${name}`, async () => {
-    const example = await readFile(join(repository, 'examples/sqlite-store.ts'), 'utf8');
-    await consumer.write('sqlite-store.ts', example);
-    await consumer.write(
-      'sqlite.ts',
-      `
+test('the store of docs/custom-store.md works with the SQLite of Node.js', async () => {
+  const example = await readFile(join(repository, 'examples/sqlite-store.ts'), 'utf8');
+  await consumer.write('sqlite-store.ts', example);
+  await consumer.write(
+    'sqlite.ts',
+    `
       import { DatabaseSync } from 'node:sqlite';
       import { tryAcquire } from 'dlock-js';
       import { SqliteStore } from './sqlite-store.ts';
@@ -91,8 +89,6 @@ for (const name of ['Node.js 24', 'Node.js 26'].filter((each) => each in runtime
       console.log(next.fence > lease.fence);
       await next.release();
     `,
-    );
-    const runtime = await runtimes[name]?.();
-    assert.equal(await consumer.run('sqlite.ts', { runtime }), 'null\ntrue\ntrue');
-  });
-}
+  );
+  assert.equal(await consumer.run('sqlite.ts'), 'null\ntrue\ntrue');
+});

@@ -69,7 +69,7 @@ export async function compileCore(
     write: false,
     platform: 'node',
     format: 'cjs',
-    target: 'node20',
+    target: 'node26',
     plugins: mutant ? [mutating(mutant)] : [],
   });
   const globals = Object.keys(createGlobals({ random: Math.random, warn: () => {} }).globals);

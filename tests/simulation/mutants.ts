@@ -3,7 +3,7 @@
  * 1 if a mutant survives. Arguments select mutants by a part of their name or file, or by their group: `server`,
  * `core`, `waiting`, `load`, `sharing`, `several`, `quorum`, `outages`, `memcached`, `schedule` or `search`.
  */
-import type fc from 'fast-check';
+import type * as fc from 'fast-check';
 import { compileCore, type Mutant } from './core.js';
 import { Violation } from './invariants.js';
 import { mutantGroups } from './mutant-groups.js';

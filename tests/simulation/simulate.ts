@@ -1,5 +1,5 @@
 /** Generates scripts with fast-check, plays them, and shrinks the first one that fails. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type AnyScript, type MakeCore, play } from './run.js';
 
 export interface Simulation {
@@ -29,16 +29,21 @@ export async function simulate(
   const counts = new Map<string, number>();
   const start = performance.now();
   let played = 0;
-  const property = fc.asyncProperty(scripts, async (script) => {
+  const property = fc.property(scripts, async (script) => {
     played += 1;
     for (const kind of await play(makeCore, script)) counts.set(kind, (counts.get(kind) ?? 0) + 1);
   });
-  const details = await fc.check(property, {
+  const { promise: completed, resolve } = Promise.withResolvers<fc.RunDetails<[AnyScript]>>();
+  await fc.assert(property, {
+    // The default reporter would throw.
+    noDefaultPlugins: true,
+    plugins: [() => ({ onAllRunsComplete: resolve })],
     numRuns: runs,
     endOnFailure: stopsAtFirst,
     ...(seed !== undefined && { seed }),
     ...(path !== undefined && { path }),
   });
+  const details = await completed;
   const seconds = (performance.now() - start) / 1_000;
   const { numRuns, errorInstance: error, counterexample } = details;
   const shares = [...counts].sort((a, b) => b[1] - a[1]);

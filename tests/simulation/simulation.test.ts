@@ -16,7 +16,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compileCore } from './core.js';
 import { regressions } from './regressions.js';
 import { play } from './run.js';
@@ -59,7 +59,7 @@ describe('the fixed scripts break no invariant', () => {
 });
 
 test('the same seed repeats a run exactly, with the same tokens and times', async () => {
-  for (const script of fc.sample(scripts.core, { seed: 1, numRuns: 50 })) {
+  for (const script of await fc.sample(scripts.core, { seed: 1, numRuns: 50 })) {
     assert.equal(await story(makeCore, script), await story(makeCore, script));
   }
 });

@@ -3,7 +3,7 @@
  * Argument: the commit (default: HEAD). Exits with 1 at the first run that differs.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { sourcesOf } from '../support/released.js';
 import { compileCore } from './core.js';
 import { regressions } from './regressions.js';
@@ -25,7 +25,7 @@ await compare(
 for (const [kind, arbitrary] of Object.entries(scripts)) {
   // A fleet takes about ten times as long as another run.
   const numRuns = Math.ceil(Number(runs) / (kind === 'schedule' ? 10 : 1));
-  await compare(kind, fc.sample<AnyScript>(arbitrary, { numRuns, seed: Number(seed) }));
+  await compare(kind, await fc.sample<AnyScript>(arbitrary, { numRuns, seed: Number(seed) }));
 }
 
 async function compare(kind: string, all: readonly AnyScript[]): Promise<void> {

@@ -36,7 +36,7 @@ before(async () => {
   await symlink(await bundledClients(), join(home, 'tests/command/node_modules'));
 });
 
-const common = { bundle: true, platform: 'node', format: 'esm', target: 'node20.11' } as const;
+const common = { bundle: true, platform: 'node', format: 'esm', target: 'node26' } as const;
 
 /** A directory with the clients that load slowly. All test files share it, until the dependencies change. */
 async function bundledClients(): Promise<string> {
@@ -93,7 +93,7 @@ export function blockingScript() {
 export interface How {
   store?: string | undefined;
   env?: NodeJS.ProcessEnv;
-  stdio?: Options['stdio'];
+  stdio?: Exclude<Options, { encoding: string }>['stdio'];
   /** Another build of the command. */
   program?: string | undefined;
 }
@@ -104,8 +104,7 @@ export function dlock(
   { store = fileStore(), env = {}, stdio = 'pipe', program = cli }: How = {},
 ) {
   return execa(process.execPath, [program, ...args], {
-    // Node.js 20 reads extra certificates at every start, which triples its time.
-    env: { DLOCK_STORE: store, NODE_EXTRA_CA_CERTS: undefined, ...env },
+    env: { DLOCK_STORE: store, ...env },
     reject: false,
     stripFinalNewline: false,
     stdio,

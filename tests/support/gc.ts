@@ -4,5 +4,5 @@ import { runInNewContext } from 'node:vm';
 
 setFlagsFromString('--expose-gc');
 
-/** With any argument, even `undefined`, Node.js 24 makes only a minor collection. */
+/** With any argument, even `undefined`, Node.js makes only a minor collection. */
 export const collectGarbage = runInNewContext('gc') as () => void;

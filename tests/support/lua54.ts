@@ -66,7 +66,7 @@ export async function startLua54(send: (words: string[]) => Promise<unknown>) {
   async function run(request: unknown): Promise<unknown> {
     for (let answer = request; ; ) {
       lua.stdin.write(`${inLua(answer)}\n`);
-      const [kind, ...values] = JSON.parse((await lines.next()).value);
+      const [kind, ...values] = JSON.parse((await lines.next()).value ?? '');
       if (kind === 'reply') return values[0] ?? null;
       if (kind === 'error') throw new Error(values[0]);
       if (kind === 'hash') answer = createHash('sha1').update(values[0]).digest('hex');

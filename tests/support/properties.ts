@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { relative } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const { DLOCK_ALL_CASES, DLOCK_FUZZ_RUNS, DLOCK_FUZZ_SEED } = process.env;
 const seed = Number(DLOCK_FUZZ_SEED || (DLOCK_ALL_CASES ? randomInt(2, 2 ** 31) : 1));
@@ -15,7 +15,7 @@ if (seed !== 1) console.log(`DLOCK_FUZZ_SEED=${seed} ${relative('.', process.arg
 
 /** The seed and the number of cases, for `fc.assert`. DLOCK_FUZZ_RUNS overrides `runs`. */
 export function seededRuns(runs: number) {
-  return { seed, numRuns: Number(DLOCK_FUZZ_RUNS || runs), includeErrorInReport: true };
+  return { seed, numRuns: Number(DLOCK_FUZZ_RUNS || runs) };
 }
 
 /**
@@ -34,7 +34,7 @@ export async function checkCases<Case>(
 ): Promise<void> {
   const counts: Record<string, number> = {};
   const parameters = seededRuns(runs);
-  const property = fc.asyncProperty(cases, async (each) => {
+  const property = fc.property(cases, async (each) => {
     const outcome = await check(each);
     counts[outcome] = (counts[outcome] ?? 0) + 1;
   });

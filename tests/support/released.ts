@@ -37,7 +37,7 @@ const buildOptions = {
   packages: 'external',
   platform: 'node',
   format: 'esm',
-  target: 'node20.11',
+  target: 'node26',
 } as const;
 
 /** The exports of a module from `buildLibrary`. */

@@ -1,5 +1,5 @@
 /**
- * Runs test files as `node --test` does, but starts them in the given order: Node.js 20 would sort them by name. At the
+ * Runs test files as `node --test` does, but starts them in the given order: Node.js would sort them by name. At the
  * end, it lists the files that took longest.
  *
  * Usage: run-in-order.js CONCURRENCY TIMEOUT FILE...

@@ -187,13 +187,11 @@ async function run(paths: string[], concurrency: number): Promise<void> {
   if (paths.length === 0) return;
   console.log(`\n== Test files: ${paths.length}, ${concurrency} at a time\n`);
   const env = {
-    // Node.js 20 reads these certificates at every start, which triples its cost. Only npm needs them.
-    ...(suite !== 'package' && { NODE_EXTRA_CA_CERTS: undefined }),
     // NestJS needs `experimentalDecorators`.
     ...(suite === 'examples' && { TSX_TSCONFIG_PATH: resolve('examples/tsconfig.json') }),
   };
   const beside = (file: string) => new URL(file, import.meta.url);
-  const modules = ['tsx', beside('assert-ok.js').href, beside('end-after-failure.js').href];
+  const modules = ['tsx', beside('end-after-failure.js').href];
   const preload = modules.flatMap((module) => ['--import', module]);
   const timeout = 600_000;
   // Only `node --test` itself understands options such as those for coverage.

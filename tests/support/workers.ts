@@ -92,7 +92,7 @@ function buildOf(source: string): { options: BuildOptions; path: string } {
     splitting: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20.11',
+    target: 'node26',
     tsconfig: join(home, 'tsconfig.json'),
   };
   return { options, path: join(directory, `${name}.mjs`) };

@@ -10,11 +10,11 @@ import {
   PeriodicExportingMetricReader,
 } from '@opentelemetry/sdk-metrics';
 import {
-  BasicTracerProvider,
   InMemorySpanExporter,
   type ReadableSpan,
   SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base';
+  TracerProvider,
+} from '@opentelemetry/sdk-trace';
 import { acquire, adopt, once, tryAcquire } from 'dlock-js';
 import { MemoryStore } from 'dlock-js/memory';
 import { instrument } from 'dlock-js/opentelemetry';
@@ -32,7 +32,9 @@ const reader = new PeriodicExportingMetricReader({
 });
 const meters = new MeterProvider({ readers: [reader] });
 const spans = new InMemorySpanExporter();
-const tracers = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(spans)] });
+const tracers = new TracerProvider({
+  spanProcessors: [new SimpleSpanProcessor({ exporter: spans })],
+});
 metrics.setGlobalMeterProvider(meters);
 trace.setGlobalTracerProvider(tracers);
 after(() => Promise.all([meters.shutdown(), tracers.shutdown()]));

@@ -81,7 +81,9 @@ describe('etcd', { concurrency: true }, () => {
       // The tests have one version of etcd, so a proxy reports the others.
       await using proxy = await startProxy(cluster.nodes[0]?.port ?? 0, (link) => {
         passOn(link);
-        link.server.unpipe().on('data', (bytes) => link.client.write(withVersion(bytes, version)));
+        link.server
+          .unpipe()
+          .on('data', (bytes: Buffer) => link.client.write(withVersion(bytes, version)));
         link.server.resume();
       });
       await assertFinds(at('etcd', proxy), expected);

@@ -225,7 +225,7 @@ describe('the command', { concurrency: 3 }, () => {
     const started = dlock(['job', '--', 'sh', '-c', `sleep 60 & echo $! > ${left}; exit 5`], {
       store,
     });
-    const code = await new Promise((resolve) => started.once('exit', resolve));
+    const code = await new Promise((resolve) => started.nodeChildProcess.once('exit', resolve));
     assert.equal(code, 5);
     const [pid] = await lines(left);
     assert.equal((await dlock(['job', '--', 'true'], { store })).exitCode, 0);
@@ -325,7 +325,7 @@ describe('messages', { concurrency: 3 }, () => {
       stdio: ['ignore', 'ignore', 'pipe'],
     });
     started.stderr?.destroy();
-    const code = await new Promise((resolve) => started.once('exit', resolve));
+    const code = await new Promise((resolve) => started.nodeChildProcess.once('exit', resolve));
     await started.catch((error: ExecaError) => error);
     assert.equal(code, 3);
   });

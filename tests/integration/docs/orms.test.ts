@@ -231,7 +231,7 @@ const schemaTools = {
   },
   async MikroORM(database: Database, setting: object) {
     const orm = await connectMikroOrm(database, setting);
-    await orm.schema.updateSchema().finally(() => orm.close());
+    await orm.schema.update().finally(() => orm.close());
   },
 };
 
@@ -385,9 +385,13 @@ for (const [server, open] of Object.entries({ PostgreSQL: openPostgres, MySQL: o
   });
 }
 
-test('the older dependencies of MikroORM and drizzle-kit do not hide those of the root from the tests', () => {
-  const hoisted = ['pg', 'mysql2', 'esbuild', 'tsx'].filter((name) =>
+test('the older dependencies of MikroORM, mongoose and drizzle-kit do not hide those of the root from the tests', () => {
+  const hoisted = ['pg', 'mysql2', 'mongodb', 'esbuild', 'tsx'].filter((name) =>
     existsSync(join(packages, name)),
   );
-  assert.deepEqual(hoisted, [], 'install MikroORM and drizzle-kit with --install-strategy=shallow');
+  assert.deepEqual(
+    hoisted,
+    [],
+    'install MikroORM, mongoose and drizzle-kit with --install-strategy=shallow',
+  );
 });

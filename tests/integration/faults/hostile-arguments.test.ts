@@ -22,7 +22,7 @@ import { MemcacheStore } from 'dlock-js/memcache';
 import { MemoryStore } from 'dlock-js/memory';
 import { QuorumStore } from 'dlock-js/quorum';
 import { RedisStore } from 'dlock-js/redis';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MemcacheClient } from 'memcache-client';
 import { createClient } from 'redis';
 import { altered, thief } from '../../../src/testing/fixture.js';
@@ -237,7 +237,7 @@ describe('random arguments', () => {
   });
 
   test('a value that is no client, directory or list of stores is refused', () => {
-    const property = fc.asyncProperty(noText, async (value) => {
+    const property = fc.property(noText, async (value) => {
       for (const Store of [FileStore, RedisStore, IoredisStore, MemcacheStore, QuorumStore]) {
         assert.equal(await outcomeOf(() => new Store(value as never)), 'refused', Store.name);
       }
@@ -247,7 +247,7 @@ describe('random arguments', () => {
 
   test('direct requests to a store', async () => {
     const store = new MemoryStore();
-    const property = fc.asyncProperty(anything, anything, async (token, ttl) => {
+    const property = fc.property(anything, anything, async (token, ttl) => {
       fc.pre(typeof token !== 'string' || token === '' || typeof ttl !== 'number' || !(ttl >= 0));
       for (const operation of ['acquire', 'extend'] as const) {
         await assert.rejects(store[operation]('a', token as string, ttl as number), TypeError);
@@ -284,7 +284,7 @@ const holder = 'a'.repeat(32);
 describe('names can be any text', () => {
   async function assertDistinct(store: LockStore): Promise<void> {
     const numRuns = Math.ceil(runs.numRuns / 40);
-    const callers = fc.asyncProperty(callersNames, async (all) => {
+    const callers = fc.property(callersNames, async (all) => {
       const leases = await Promise.all(all.map((name) => tryAcquire(store, name, { ttl: 60_000 })));
       assert.ok(leases.every((lease) => lease !== null));
       for (const name of all) assert.equal(await tryAcquire(store, name), null);
@@ -295,7 +295,7 @@ describe('names can be any text', () => {
       const answers = await Promise.all(all.map((name) => store.acquire(name, token, 60_000)));
       return answers.filter((answer) => answer.granted).length;
     };
-    const directly = fc.asyncProperty(names, async (all) => {
+    const directly = fc.property(names, async (all) => {
       assert.equal(await granted(all, holder), all.length);
       assert.equal(await granted(all, thief), 0);
       for (const name of all) assert.equal(await store.release(name, holder), true);

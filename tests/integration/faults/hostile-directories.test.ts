@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { LeaseLostError, StoreError, tryAcquire } from 'dlock-js';
 import { FileStore } from 'dlock-js/file';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkCases } from '../../support/properties.js';
 
 const root = await mkdtemp(join(tmpdir(), 'dlock-hostile-'));

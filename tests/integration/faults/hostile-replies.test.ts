@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { type Lease, type LockStore, StoreError, tryAcquire } from 'dlock-js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { eventually } from '../../../src/testing/fixture.js';
 import { seededRuns } from '../../support/properties.js';
 import type { Matcher } from '../../support/proxy/protocol.js';
@@ -200,7 +200,7 @@ for (const kind of singleServers) {
           for (const hostility of hostilities(target)) {
             await assertWithstands(kind, server, operation, target, hostility);
           }
-          const property = fc.asyncProperty(madeUp, (hostility) =>
+          const property = fc.property(madeUp, (hostility) =>
             assertWithstands(kind, server, operation, target, hostility),
           );
           await fc.assert(property, seededRuns(5));

@@ -1,5 +1,5 @@
 /** Generates scripts in which processes queue for a lock in Memcached, give up, and die. Times are in milliseconds. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export interface Call {
   /** The time since the call before it. */

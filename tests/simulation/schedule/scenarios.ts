@@ -1,5 +1,5 @@
 /** Generates scripts for a fleet: deployments on a healthy store, all faults together, and many schedules at once. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Action, type Body, type FleetScript, firstDue, type Step } from './script.js';
 
 const some = fc.constantFrom;

@@ -13,7 +13,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compileCore } from '../core.js';
 import { scripts } from '../scenarios.js';
 import { simulate, story } from '../simulate.js';
@@ -38,7 +38,7 @@ test('no invariant breaks: a fleet with schedules', async (context) => {
 });
 
 test('the same seed repeats the life of a fleet exactly', async () => {
-  for (const script of fc.sample(scripts.schedule, { seed: 1, numRuns: 3 })) {
+  for (const script of await fc.sample(scripts.schedule, { seed: 1, numRuns: 3 })) {
     assert.equal(await story(makeCore, script), await story(makeCore, script));
   }
 });

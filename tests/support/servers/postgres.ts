@@ -143,11 +143,11 @@ async function launch(port: number, args: string[]): Promise<OwnServer & { url: 
   const pipes = [keeper.stdin, keeper.stdout, keeper.stderr] as unknown as Socket[];
   /** Keeps the test process alive only while an order is pending. */
   const order = async (word: string): Promise<number[]> => {
-    for (const each of [keeper, ...pipes]) each.ref();
+    for (const each of [keeper.nodeChildProcess, ...pipes]) each.ref();
     keeper.stdin.write(`${word}\n`);
     const { done, value = '' } = await answers.next();
     if (done) throw new Error(`PostgreSQL does not come up: ${(await keeper).stderr}`);
-    for (const each of [keeper, ...pipes]) each.unref();
+    for (const each of [keeper.nodeChildProcess, ...pipes]) each.unref();
     return value.split(' ').filter(Boolean).map(Number);
   };
   await order('start');
@@ -156,7 +156,7 @@ async function launch(port: number, args: string[]): Promise<OwnServer & { url: 
     for (const id of processes) while (!(await hasStopped(id))) await sleep(1);
   };
   const stop = async () => {
-    keeper.ref();
+    keeper.nodeChildProcess.ref();
     if (keeper.stdin.writable) keeper.stdin.end();
     await keeper;
   };

@@ -64,22 +64,23 @@ async function launch(kind: Runnable, port: number, command: string[], folder: s
   // Ctrl-C does not reach another session, so only a server that dies with this process may have one.
   const session = kind.hasOwnSession && tiePrefix.length > 0 ? ['setsid'] : [];
   const server = spawn([...user, ...tiePrefix, ...session, ...command], folder);
+  const child = server.nodeChildProcess;
   let ended = false;
-  server.once('exit', () => {
+  child.once('exit', () => {
     ended = true;
   });
   const kill = async () => {
     if (ended) return;
-    server.ref();
+    child.ref();
     server.kill('SIGKILL');
-    await once(server, 'exit');
+    await once(child, 'exit');
   };
   const isUp = () => kind.isUp(port, server.pid);
   if (!(await comesUp(isUp, async () => !ended))) {
     await kill();
     throw new Error(`${command.join(' ')} does not come up: ${(await server).all}`);
   }
-  server.unref();
+  child.unref();
   for (const output of [server.stdout, server.stderr]) (output as unknown as Socket).unref();
   const freeze = async () => {
     server.kill('SIGSTOP');

@@ -24,4 +24,4 @@ for (let round = 0; round < Number(rounds); ) {
   round += 1;
 }
 await close();
-process.disconnect();
+process.disconnect?.();

@@ -1,14 +1,14 @@
 /** The linked list behind the local queue and the admission. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Line, type Linked } from '../../../src/base/line.js';
 
 interface Item extends Linked<Item> {
   readonly id: number;
 }
 
-test('a line has the same order as an array, whichever items leave, and however often', () => {
+test('a line has the same order as an array, whichever items leave, and however often', async () => {
   const step = fc.tuple(fc.constantFrom('push', 'push', 'shift', 'delete'), fc.nat());
   const property = fc.property(fc.array(step, { size: 'medium' }), (steps) => {
     const line = new Line<Item>();
@@ -31,5 +31,5 @@ test('a line has the same order as an array, whichever items leave, and however 
       assert.deepEqual(ids, expected);
     }
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

@@ -1,7 +1,7 @@
 /** Random command lines, valid or with one damaged part. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readArguments } from '../../../src/cli/arguments.js';
 import { UsageError } from '../../../src/open/errors.js';
 import { anyText, checkCases, optional, seededRuns } from '../../support/properties.js';
@@ -131,7 +131,7 @@ function assertRefused(argv: string[], cause: string): void {
   assert.ok(result.message.includes(cause), `${JSON.stringify(argv)}: ${result.message}`);
 }
 
-test("options keep their meaning in any order and spelling, and the command's own words stay as they are", () => {
+test("options keep their meaning in any order and spelling, and the command's own words stay as they are", async () => {
   const property = fc.property(runs, ({ options: { words, means }, ...job }) => {
     const expected = { ...runDefaults, ...means, ...job };
     expected.ttl = Math.min(expected.ttl, expected.maxHold);
@@ -141,7 +141,7 @@ test("options keep their meaning in any order and spelling, and the command's ow
     const name = `-${job.name}`;
     assert.deepEqual(resultOf([...words, '--', name, ...command]), { ...expected, name });
   });
-  fc.assert(property, seededRuns(500));
+  await fc.assert(property, seededRuns(500));
 });
 
 /** Words that make any command line invalid, each with a part of the message. */

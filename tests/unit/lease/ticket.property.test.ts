@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { adopt, type LeaseTicket, tryAcquire } from 'dlock-js';
 import { MemoryStore } from 'dlock-js/memory';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { altered } from '../../../src/testing/fixture.js';
 import { anyText, anyToken, checkCases, optional } from '../../support/properties.js';
 

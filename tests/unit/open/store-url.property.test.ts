@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { inspect } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { textWithoutSecrets } from '../../../src/base/errors/hidden-secrets.js';
 import { dynamodb } from '../../../src/open/backends/dynamodb.js';
 import { etcd } from '../../../src/open/backends/etcd.js';

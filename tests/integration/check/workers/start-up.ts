@@ -7,5 +7,5 @@ const { findings } = await checkStore(store);
 await close();
 process.send?.(
   findings.map(({ code }) => code),
-  () => process.disconnect(),
+  () => process.disconnect?.(),
 );

@@ -14,7 +14,7 @@ await store.acquire(name, 'another', 600_000);
 process.send?.('ready');
 
 await once(process, 'message');
-process.disconnect();
+process.disconnect?.();
 await locked(store, name, () => {}, { wait: 1_000 }).catch((error) => {
   if (!(error instanceof DlockError)) throw error;
 });

@@ -56,4 +56,4 @@ await Promise.all(loops);
 await settled(store, { wait: 1_000 });
 // A pool may fail to end while its server is away.
 await Promise.resolve(end()).catch(() => {});
-process.disconnect();
+process.disconnect?.();

@@ -57,4 +57,4 @@ const released = [await lease.release(), await renewed.release()];
 process.send?.({ heldAtOnce, taken, heldWhenTaken, isReported, renewedHeld, released });
 await mine.close();
 await others.close();
-process.disconnect();
+process.disconnect?.();

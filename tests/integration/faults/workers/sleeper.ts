@@ -19,6 +19,6 @@ const timer = setInterval(async () => {
   const { held, remaining, signal } = lease;
   process.send?.({ held, remaining, aborted: signal.aborted, released: await lease.release() });
   await close();
-  process.disconnect();
+  process.disconnect?.();
 }, 5);
 process.send?.('held');

@@ -11,6 +11,6 @@ export const slips: Record<string, (cache: MemcacheClient) => Promise<unknown>> 
 /** The client throws from its socket's listener at an item that it does not expect. Other errors still end the process. */
 export function surviveUnexpectedItems(): void {
   process.setUncaughtExceptionCaptureCallback((error) => {
-    if (!/MemcacheConnection\.receiveResult/.test(`${error.stack}`)) throw error;
+    if (!/MemcacheConnection\.receiveResult/.test(`${(error as Error).stack}`)) throw error;
   });
 }

@@ -16,6 +16,7 @@ import * as mariadb from 'mariadb';
 import { MemcacheClient } from 'memcache-client';
 import { MongoClient } from 'mongodb';
 import { MongoClient as MongoClient6 } from 'mongodb6';
+import { MongoClient as MongoClient7 } from 'mongodb7';
 import * as mysql2 from 'mysql2/promise';
 import { Client, Pool } from 'pg';
 import postgres3 from 'postgres';
@@ -143,7 +144,11 @@ async function overMongodb(
   };
 }
 
-const allMongodb = { 'mongodb 7': MongoClient, 'mongodb 6': MongoClient6 as never };
+const allMongodb = {
+  'mongodb 8': MongoClient,
+  'mongodb 7': MongoClient7 as never,
+  'mongodb 6': MongoClient6 as never,
+};
 
 /** The clients of each kind of server. */
 export const clientsOf = {

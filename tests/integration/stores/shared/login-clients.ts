@@ -22,6 +22,7 @@ import { CompiledQuery, Kysely, MysqlDialect, PostgresDialect } from 'kysely';
 import * as mariadb from 'mariadb';
 import { MongoClient } from 'mongodb';
 import { MongoClient as MongoClient6 } from 'mongodb6';
+import { MongoClient as MongoClient7 } from 'mongodb7';
 import mongoose from 'mongoose';
 import { createPool } from 'mysql2';
 import { Pool } from 'pg';
@@ -205,10 +206,17 @@ export const mysql: Clients = {
 };
 
 export const mongodb: Clients = {
-  ...each({ 'mongodb 7': MongoClient, 'mongodb 6': MongoClient6 as never }, (Client, { href }) => {
-    const client = new Client(href);
-    return [new MongoStore(client.db().collection('locks')), () => client.close()];
-  }),
+  ...each(
+    {
+      'mongodb 8': MongoClient,
+      'mongodb 7': MongoClient7 as never,
+      'mongodb 6': MongoClient6 as never,
+    },
+    (Client, { href }) => {
+      const client = new Client(href);
+      return [new MongoStore(client.db().collection('locks')), () => client.close()];
+    },
+  ),
   async Mongoose({ href }) {
     const connection = await mongoose.createConnection(href).asPromise();
     return [

@@ -6,10 +6,10 @@ import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { trace } from '@opentelemetry/api';
 import {
-  BasicTracerProvider,
   InMemorySpanExporter,
   SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base';
+  TracerProvider,
+} from '@opentelemetry/sdk-trace';
 import { acquire, type LockStore, StoreError, subscribe, tryAcquire } from 'dlock-js';
 import { schema as mysqlSchema } from 'dlock-js/mysql';
 import { instrument } from 'dlock-js/opentelemetry';
@@ -41,7 +41,7 @@ for (const event of ['store-error', 'lost'] as const)
   subscribe(event, (details) => events.push(details));
 process.removeAllListeners('warning').on('warning', (warning) => warnings.push(warning));
 trace.setGlobalTracerProvider(
-  new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(spans)] }),
+  new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: spans })] }),
 );
 instrument();
 

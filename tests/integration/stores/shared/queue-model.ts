@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Attempt, LockStore } from 'dlock-js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { QueuedLock } from '../../../../src/stores/shared/cas/queued-lock.js';
 import { stagger } from '../../../../src/stores/shared/queue-policy.js';
 import { eventually } from '../../../../src/testing/fixture.js';
@@ -214,14 +214,11 @@ async function compare(subject: Subject, t: TestContext): Promise<void> {
   if (subject.follows === 'all' && subject.watches) verbs.push('expire');
   const steps = fc.tuple(fc.constantFrom(...verbs), fc.constantFrom(...tokens), fc.nat(6));
   let [planned, compared] = [0, 0];
-  const agrees = fc.asyncProperty(
-    fc.array(steps, { maxLength: 30, size: 'max' }),
-    async (script) => {
-      await using comparison = await new Comparison(subject, stores).open();
-      planned += script.length;
-      compared += await comparison.play(script);
-    },
-  );
+  const agrees = fc.property(fc.array(steps, { maxLength: 30, size: 'max' }), async (script) => {
+    await using comparison = await new Comparison(subject, stores).open();
+    planned += script.length;
+    compared += await comparison.play(script);
+  });
   const fixed = subject.follows === 'all' ? [...examples, ...examplesOfOrder] : examplesOfOrder;
   await fc.assert(agrees, {
     ...seededRuns(subject.scripts ?? 60),

@@ -1,7 +1,7 @@
 /** Random durations, valid or with one damaged part. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseDuration } from '../../../../src/base/arguments/duration.js';
 import { checkCases, textOf } from '../../../support/properties.js';
 

@@ -1,7 +1,7 @@
 /** The names under which periods are stored, for random locks and periods. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   checkName,
   partsOf,

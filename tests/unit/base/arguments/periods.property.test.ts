@@ -1,7 +1,7 @@
 /** Random periods that look like a mistake, and similar ones that do not. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { periodWarning } from '../../../../src/base/arguments/periods.js';
 import { checkCases, optional } from '../../../support/properties.js';
 

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isRecord, readLock, writeLock } from '../../../../src/stores/file/record.js';
 import { parseState, stateName } from '../../../../src/stores/file/state.js';
 import { type Holder, QueuedLock } from '../../../../src/stores/shared/cas/queued-lock.js';
@@ -19,7 +19,7 @@ import {
 const number = fc.maxSafeNat();
 const plain = { noNullPrototype: true };
 
-test('file: a state is read from its file name, and a name with one damaged field is no state', () => {
+test('file: a state is read from its file name, and a name with one damaged field is no state', async () => {
   const token = fc.oneof(
     fc.constant(''),
     anyToken,
@@ -36,7 +36,7 @@ test('file: a state is read from its file name, and a name with one damaged fiel
     }
     assert.equal(parseState(fields.toSpliced(index, 1).join()), undefined);
   });
-  fc.assert(property, seededRuns(500));
+  await fc.assert(property, seededRuns(500));
 });
 
 const holder: fc.Arbitrary<Holder> = fc.record(

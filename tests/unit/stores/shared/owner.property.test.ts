@@ -1,7 +1,7 @@
 /** Random owner records, valid or with one damaged part. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ownerRecord, readOwner } from '../../../../src/stores/shared/owner.js';
 import { anyText, anyToken, checkCases, seededRuns } from '../../../support/properties.js';
 
@@ -15,7 +15,7 @@ const owners = fc.record({
   since: fc.maxSafeNat(),
 });
 
-test('an owner record is ASCII, shows only the start of the token, and is read back as text or bytes', () => {
+test('an owner record is ASCII, shows only the start of the token, and is read back as text or bytes', async () => {
   const property = fc.property(owners, ({ token, label, since }) => {
     const record = ownerRecord(token, { label, since }) ?? '';
     assert.match(record, new RegExp(`^${token.slice(0, 8)} ${since} [!-~]+$`));
@@ -23,7 +23,7 @@ test('an owner record is ASCII, shows only the start of the token, and is read b
       assert.deepEqual(readOwner(token, stored), { label: label.toWellFormed(), since });
     }
   });
-  fc.assert(property, seededRuns(500));
+  await fc.assert(property, seededRuns(500));
 });
 
 test("a damaged record, or another token's, names no owner", () =>

@@ -72,4 +72,4 @@ if (work === 'sweep') {
   await report({ released: await store.release('import', token) });
 }
 await report({ calls });
-process.disconnect();
+process.disconnect?.();

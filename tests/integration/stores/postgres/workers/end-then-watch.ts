@@ -9,4 +9,4 @@ const store = new PostgresStore(sql, { timeout: 30_000 });
 await sql`SELECT 1`;
 await sql.end();
 const error = await store.watch?.('ended', () => {}).catch((error) => error);
-process.send?.(error.code, () => process.disconnect());
+process.send?.(error.code, () => process.disconnect?.());

@@ -21,4 +21,4 @@ async function strike(): Promise<string> {
 
 process.send?.(await strike());
 await close();
-process.disconnect();
+process.disconnect?.();
