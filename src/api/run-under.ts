@@ -1,5 +1,4 @@
 /** Runs a caller's body under a lease, for `locked`, `once` and `lead`. */
-import { asyncDispose } from '../base/dispose.js';
 import { warn } from '../base/errors/warnings.js';
 import type { HeldLease, Lease } from '../lease/lease.js';
 
@@ -24,7 +23,7 @@ export async function runUnder<T>(
   try {
     value = await body(lease);
   } catch (error) {
-    await lease[asyncDispose]();
+    await lease[Symbol.asyncDispose]();
     throw error;
   }
   // The body has ended in time. So its value is returned, even if the store cannot be reached for the release.

@@ -40,7 +40,7 @@ function prepare(home: string, user = -1): string | undefined {
 }
 
 /**
- * Creates a directory unless it exists, but not its parents: with `recursive`, `mkdirSync` of Node.js 20 never returns
+ * Creates a directory unless it exists, but not its parents: with `recursive`, `mkdirSync` of Node.js 26.0 never returns
  * if the parent exists and the system still says ENOENT, as below the mount point of an automounter.
  */
 function createDirectory(path: string): void {

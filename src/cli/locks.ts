@@ -1,5 +1,4 @@
 /** Runs the command under the locks that the user named: one lock, several, or one lock once per period. */
-import { asyncDispose } from '../base/dispose.js';
 import {
   AcquireTimeoutError,
   acquireAll,
@@ -32,7 +31,7 @@ export async function runUnderLocks(
   try {
     await body(leases);
   } catch (error) {
-    await leases[asyncDispose]();
+    await leases[Symbol.asyncDispose]();
     throw error;
   }
   if (!(await leases.release())) throw leases.signal.reason;

@@ -1,5 +1,5 @@
 /** The abort signals that callers get. As long as a caller refers to the signal of a lease, the lease is renewed. */
-import { getEventListeners, setMaxListeners } from 'node:events';
+import { getEventListeners } from 'node:events';
 
 const owners = new WeakMap<AbortSignal, object>();
 
@@ -10,16 +10,13 @@ const owners = new WeakMap<AbortSignal, object>();
  */
 export function signalOf(owner: object, sources: AbortSignal[]): AbortSignal {
   const signal = AbortSignal.any(sources);
-  // Node.js 20 warns of a leak at the eleventh listener.
-  setMaxListeners(0, signal);
   owners.set(signal, owner);
   return signal;
 }
 
 /**
- * Removes all listeners from a signal that will not abort again. Otherwise Node.js 20 would keep every signal alive
- * that depends on others and has a listener, and Node.js 22 each of them that has aborted
- * (https://github.com/nodejs/node/issues/54614), together with the lease and everything that the listener refers to.
+ * Removes all listeners from a signal that will not abort again. Otherwise Node.js would keep every signal alive
+ * that depends on others and has a listener, together with the lease and everything that the listener refers to.
  */
 export function dropListeners(signal: AbortSignal): void {
   for (const listener of getEventListeners(signal, 'abort') as (() => void)[]) {

@@ -1,5 +1,4 @@
 /** The watches of an opened store. They have connections of their own, and outlive the client on which they began. */
-import { asyncDispose, disposable } from '../base/dispose.js';
 import type { LockStore, News } from '../index.js';
 
 interface Watch {
@@ -20,7 +19,7 @@ export class Watches {
       await this.#remove(watch);
       throw error;
     });
-    return disposable(() => this.#remove(watch));
+    return { [Symbol.asyncDispose]: () => this.#remove(watch) };
   }
 
   /**
@@ -46,5 +45,5 @@ export class Watches {
 }
 
 async function end({ current }: Watch): Promise<void> {
-  await (await current)?.[asyncDispose]();
+  await (await current)?.[Symbol.asyncDispose]();
 }

@@ -41,7 +41,7 @@ export interface JobLock {
 /** Takes the job's lock. Resolves to undefined if another process still holds it after `wait` milliseconds. */
 export async function lockJob(plan: Plan, wait: number): Promise<JobLock | undefined> {
   const { stopping, aborting } = plan.shutdown;
-  // Each lease gets its own recall: on Node.js 20, a long-lived signal grows with each signal that is derived from it.
+  // Each lease gets its own recall: on Node.js 26.0, a long-lived signal grows with each signal that is derived from it.
   const recall = new AbortController();
   const terms = { ...plan.terms, wait, maxHold: Infinity, signal: stopping, recall: recall.signal };
   const lease = await acquireOrWait(plan, terms);
@@ -49,7 +49,7 @@ export async function lockJob(plan: Plan, wait: number): Promise<JobLock | undef
   const stopListening = onAbort(aborting, () => recall.abort(aborting.reason));
   const release = async () => {
     stopListening();
-    // Creating a signal is slow on Node.js 20, so leave it alone unless the body has read it.
+    // Creating a signal is slow, so leave it alone unless the body has read it.
     if (lease.isWatched) dropListeners(lease.signal);
     const { held } = lease;
     await lease

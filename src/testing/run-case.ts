@@ -1,5 +1,4 @@
 /** The clean-up after each case of the conformance suite. */
-import { disposerOf } from '../base/dispose.js';
 import type { Case, Context } from './fixture.js';
 
 /** The part of the context that needs no clean-up. */
@@ -16,9 +15,8 @@ export async function runCase(run: Case['run'], context: CaseContext): Promise<v
     if (!watch) throw new Error('The store has no watch');
     const stop = async () => {
       if (!stops.delete(stop)) return;
-      const dispose = disposerOf(watch);
-      if (!dispose) throw new TypeError('the watch is not an AsyncDisposable');
-      await dispose();
+      if (!watch[Symbol.asyncDispose]) throw new TypeError('the watch is not an AsyncDisposable');
+      await watch[Symbol.asyncDispose]();
     };
     stops.add(stop);
     return stop;

@@ -46,7 +46,7 @@ export class Validity {
     if (this.mayHaveEnded && !isDeepStrictEqual(actual, expected)) {
       throw new LateError(`Expected ${expected} within ${this.#ttl} ms, but got ${actual} later`);
     }
-    // Node.js 26 refuses an undefined message.
+    // Node.js refuses an undefined message.
     if (message) assert.deepEqual(actual, expected, message);
     else assert.deepEqual(actual, expected);
   }

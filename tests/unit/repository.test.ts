@@ -1,6 +1,6 @@
 /** Checks what the project says about itself. (`npm run lint` checks which folder may import which.) */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -22,11 +22,6 @@ function readMap(): string[] {
 }
 
 const map = readMap();
-
-const source = join(root, 'src');
-const files = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter((file) =>
-  file.endsWith('.ts'),
-);
 
 test('every path in the map of CONTRIBUTING.md exists', () => {
   assert.ok(map.includes('src/base/'));
@@ -65,10 +60,3 @@ test('the conformance suite exports only its function, not the helpers of its ca
 function conditionsOf(file: string) {
   return { import: `./dist/${file}.js`, require: `./dist/${file}.cjs` };
 }
-
-test('only one file reads Symbol.asyncDispose, which is missing under Jest 29', () => {
-  const readers = files.filter((file) =>
-    /Symbol\.asyncDispose|^\s*await using/m.test(readFileSync(join(source, file), 'utf8')),
-  );
-  assert.deepEqual(readers, [join('base', 'dispose.ts')]);
-});

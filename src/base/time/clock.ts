@@ -34,7 +34,7 @@ const systemClock: Clock = {
   monotonic,
   wall,
   setTimer(callback, ms, kind) {
-    // Node.js 24 warns if a delay is negative.
+    // Node.js warns if a delay is negative.
     const timer = setTimeout(callback, Math.max(0, Math.min(ms, longestTimer)));
     // Browser timers are numbers, without unref().
     if (kind === 'idle') (timer as Partial<NodeJS.Timeout>).unref?.();

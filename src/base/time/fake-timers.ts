@@ -21,19 +21,10 @@ export function followFakeTimers(): () => void {
       return elapsed;
     },
     setTimer(callback, ms, kind) {
-      // On Node.js 20, clearing a fake timer that is no longer pending can remove another one.
-      let isPending = true;
-      const fire = () => {
-        isPending = false;
-        callback();
-      };
       const clear = clearTimeout;
-      const timer = setTimeout(fire, Math.max(1, Math.min(Math.ceil(ms), longestTimer)));
+      const timer = setTimeout(callback, Math.max(1, Math.min(Math.ceil(ms), longestTimer)));
       if (kind === 'idle') timer.unref?.();
-      return () => {
-        if (isPending) clear(timer);
-        isPending = false;
-      };
+      return () => clear(timer);
     },
     clearTimer: (timer) => (typeof timer === 'function' ? timer() : previous.clearTimer(timer)),
   });

@@ -10,7 +10,7 @@ const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
 
 /**
  * Replaces `process.stderr` by a stream that discards its input, except at a terminal, where dlock needs it for the
- * width. Must be called before `main.ts` is loaded, since Node.js 24 opens stderr when `node:util` is imported.
+ * width. Must be called before `main.ts` is loaded, since Node.js opens stderr when `node:util` is imported.
  */
 export function hideStderr(): void {
   if (!isatty(2)) hide('stderr');

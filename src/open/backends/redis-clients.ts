@@ -36,8 +36,8 @@ export interface RedisSettings {
 const pingInterval = 2_000;
 
 /**
- * In each pass of the event loop, node-redis writes only until its socket has this many bytes. The default, 16 KiB in
- * Node.js 20, is some 60 requests: too few for a busy process, whose attempts would pile up.
+ * In each pass of the event loop, node-redis writes only until its socket has this many bytes. The default of
+ * 64 KiB is some 240 requests: too few for a busy process, whose attempts would pile up.
  */
 const highWaterMark = 2 ** 20;
 

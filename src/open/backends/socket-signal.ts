@@ -6,7 +6,7 @@ export class SocketSignal {
    * crash.
    */
   readonly signal: AbortSignal = new AbortController().signal;
-  /** Node.js 20 leaves a listener on the signal for each closed socket. An open socket keeps its own listener alive. */
+  /** Node.js leaves a listener on the signal for each closed socket. An open socket keeps its own listener alive. */
   #listeners: WeakRef<() => void>[] = [];
   #isClosed = false;
 

@@ -100,7 +100,7 @@ export class States {
 /**
  * Creates a directory and its parents. In some directories none can be created, and the system says ENOENT, for example
  * below the mount point of an automounter. Node.js's own `mkdir` with `recursive` then tries again forever, and keeps a
- * thread busy (seen in Node.js 20).
+ * thread busy (seen in Node.js 26.0).
  */
 async function createDirectory(path: string): Promise<void> {
   const create = async () => {

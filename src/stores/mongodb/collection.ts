@@ -2,7 +2,7 @@
 import { clientShown } from '../shared/clients.js';
 import type { Stream } from './stream.js';
 
-/** The part of a collection of the package `mongodb` (6 or 7) that the store needs. */
+/** The part of a collection of the package `mongodb` (6 to 8) that the store needs. */
 export interface MongoCollection {
   /** Changes one document by a pipeline, and resolves to the changed document. */
   findOneAndUpdate(filter: object, update: object[], options: object): Promise<unknown>;

@@ -1,5 +1,4 @@
 /** The watchers of the locks in a store that receives notifications. */
-import { disposable } from '../../base/dispose.js';
 import { callBack } from '../../base/time/next-tick.js';
 import type { News } from '../../store.js';
 
@@ -42,7 +41,7 @@ export class Watchers {
     };
     try {
       await subscribe();
-      return disposable(stop);
+      return { [Symbol.asyncDispose]: stop };
     } catch (error) {
       await stop();
       throw error;

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { tryAcquire } from 'dlock-js';
-import { asyncDispose } from '../../base/dispose.js';
 import { assertFree, assertTaken, type Case, thief } from '../fixture.js';
 
 /** Asserts that a grant has a fence, or has none, as the option `fence` says. */
@@ -86,7 +85,7 @@ export const basics: Case[] = [
         true,
         'a second lease.release() must repeat the first result',
       );
-      await first?.[asyncDispose]();
+      await first?.[Symbol.asyncDispose]();
       assert.equal(await store.release(lock, first?.token ?? ''), false);
       await assertTaken(store, lock);
       assert.equal(await second.release(), true);

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import type { Lease } from 'dlock-js';
-import { asyncDispose } from '../../base/dispose.js';
 import { assertFree, assertTaken, type Case, short, takeWhenFree, thief } from '../fixture.js';
 import { assertExpires, shortLease } from '../timing.js';
 
@@ -26,7 +25,7 @@ export const expiry: Case[] = [
       const lease = await shortLease(store, lock);
       const next = await takeWhenFree(other, lock, thief);
       assert.equal(await lease.release(), false);
-      await lease[asyncDispose]();
+      await lease[Symbol.asyncDispose]();
       await assertTaken(store, lock);
       assert.equal(await other.extend(lock, next, 60_000), true);
       assert.equal(await other.release(lock, next), true);

@@ -5,7 +5,6 @@
  * short, too (`foreign-polls.ts`).
  */
 
-import { disposerOf } from '../../base/dispose.js';
 import { clock } from '../../base/time/clock.js';
 import { growingPauses, spread } from '../../base/time/pauses.js';
 import { Sleep } from '../../base/time/sleep.js';
@@ -143,7 +142,7 @@ export class WakeUps {
   }
 
   close(): void {
-    this.#watch?.then((opened) => opened && disposerOf(opened)?.()).catch(() => {});
+    this.#watch?.then((opened) => opened?.[Symbol.asyncDispose]()).catch(() => {});
     this.#watch = undefined;
     this.#mode = 'beforeRefusal';
   }

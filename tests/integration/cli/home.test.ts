@@ -61,7 +61,7 @@ describe('the home directory from the list of users', () => {
   test('an error if the system allows no new directories in it', async (t) => {
     const mounted = await newHome();
     const { mock } = t.mock.method(files, 'mkdirSync', (path: string, options: object) => {
-      assert.ok(!('recursive' in options), 'Node.js 20 would never return');
+      assert.ok(!('recursive' in options), 'Node.js 26.0 would never return');
       throw Object.assign(new Error(`ENOENT: mkdir '${path}'`), { code: 'ENOENT' });
     });
     syncBuiltinESMExports();

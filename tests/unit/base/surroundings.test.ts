@@ -159,7 +159,7 @@ test('a lease works with timers that are numbers, as in a browser', async () => 
   assert.equal(stdout, "{ ran: false, reason: 'held' } true\ntrue { ran: true, value: 1 }");
 });
 
-test('an overdue timer is never set with a negative delay, about which Node.js 24 warns', async () => {
+test('an overdue timer is never set with a negative delay, about which Node.js warns', async () => {
   const entry = await bundle(
     `
     import { Alarm } from './src/base/time/alarm.ts';
@@ -235,10 +235,6 @@ test('signals, `Leases` and disposal work in a node:vm context, in which some te
     const { readFileSync } = require('node:fs');
     const { AbortController, AbortSignal, performance, setTimeout } = globalThis;
     const context = vm.createContext({ AbortController, AbortSignal, performance, setTimeout, process });
-    // From Node.js 24 on, the context has the dispose symbols, and they cannot be deleted.
-    context.Symbol = new Proxy((name) => Symbol(name), {
-      get: (_, key) => (/dispose/i.test(key) ? undefined : Symbol[key]),
-    });
     const wrap = vm.runInContext(
       '(function (require, module, exports) {' + readFileSync(__dirname + '/dlock.cjs', 'utf8') + '\\n})',
       context,
@@ -254,28 +250,15 @@ test('signals, `Leases` and disposal work in a node:vm context, in which some te
       const waiting = acquire(store, 'a', { signal });
       controller.abort('enough');
       console.log(lease.held, await waiting.catch((reason) => reason));
-      // As compilers call it.
-      await lease[Symbol.for('Symbol.asyncDispose')]();
+      await lease[Symbol.asyncDispose]();
       const leases = await acquireAll(store, ['a', 'b']);
-      await leases[Symbol.for('Symbol.asyncDispose')]();
+      await leases[Symbol.asyncDispose]();
       console.log((await tryAcquire(store, 'a')).held);
-      await (await store.watch('c', () => {}))[Symbol.for('Symbol.asyncDispose')]();
-      // The key of a custom store's watch, with a compiler's symbol and without one.
-      for (const key of [Symbol.for('Symbol.asyncDispose'), vm.runInContext('Symbol.asyncDispose', context)]) {
-        const custom = new MemoryStore();
-        const stop = new AbortController();
-        const alive = setTimeout(() => {}, 30_000);
-        custom.watch = async () => {
-          stop.abort();
-          return { [key]: async () => (console.log('closed'), clearTimeout(alive)) };
-        };
-        await custom.acquire('a', '${thief}', 60_000);
-        await acquire(custom, 'a', { signal: stop.signal }).catch(() => {});
-      }
+      await (await store.watch('c', () => {}))[Symbol.asyncDispose]();
     }
     main();
   `);
-  assert.deepEqual([stdout, stderr], ['true enough\ntrue\nclosed\nclosed', '']);
+  assert.deepEqual([stdout, stderr], ['true enough\ntrue', '']);
 });
 
 test('the library works in a runtime without startup snapshots, such as Bun before 1.4', async () => {
@@ -283,7 +266,7 @@ test('the library works in a runtime without startup snapshots, such as Bun befo
     import v8 from 'node:v8';
     v8.startupSnapshot.isBuildingSnapshot = () => {
       const error = new Error('not implemented');
-      // Node.js 24 calls this function, too.
+      // Node.js calls this function, too.
       if (!error.stack.split('\\n')[2].includes('node:')) throw error;
     };
   `)}`;
