@@ -2,15 +2,15 @@
  * Runs test files as `node --test` does, but starts them in the given order: Node.js would sort them by name. At the
  * end, it lists the files that took longest.
  *
- * Usage: run-in-order.js CONCURRENCY TIMEOUT FILE...
+ * Usage: run-in-order.js CONCURRENCY FILE...
  */
 import { relative, resolve } from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 
-const [concurrency, timeout, ...paths] = process.argv.slice(2);
+const [concurrency, ...paths] = process.argv.slice(2);
 const files = paths.map((path) => resolve(path));
-const events = run({ files, concurrency: Number(concurrency), timeout: Number(timeout) });
+const events = run({ files, concurrency: Number(concurrency) });
 
 events.on('test:fail', () => {
   process.exitCode = 1;

@@ -191,15 +191,14 @@ async function run(paths: string[], concurrency: number): Promise<void> {
     ...(suite === 'examples' && { TSX_TSCONFIG_PATH: resolve('examples/tsconfig.json') }),
   };
   const beside = (file: string) => new URL(file, import.meta.url);
-  const modules = ['tsx', beside('end-after-failure.js').href];
+  const modules = ['tsx', beside('end-if-hanging.js').href];
   const preload = modules.flatMap((module) => ['--import', module]);
-  const timeout = 600_000;
   // Only `node --test` itself understands options such as those for coverage.
-  const plain = `--test --test-reporter=spec --test-concurrency=${concurrency} --test-timeout=${timeout}`;
+  const plain = `--test --test-reporter=spec --test-concurrency=${concurrency}`;
   const runner =
     options.length > 0
       ? [...plain.split(' '), ...options]
-      : [fileURLToPath(beside('run-in-order.js')), `${concurrency}`, `${timeout}`];
+      : [fileURLToPath(beside('run-in-order.js')), `${concurrency}`];
   const how = { env, stdio: 'inherit', reject: false } as const;
   const { failed } = await execa(process.execPath, [...preload, ...runner, ...paths], how);
   if (failed) process.exitCode = 1;
