@@ -101,7 +101,8 @@ function readIoredis({ client: given, prefix }: Server, timeout: number): Client
 }
 
 function readGlide({ client }: Server, timeout: number): ClientReading {
-  const { requestTimeout } = Object(client);
+  const { config } = Object(client);
+  const requestTimeout = config && (config.requestTimeout ?? 250);
   return {
     reachesOneServer: 'invokeScriptWithRoute' in client,
     findings: where([

@@ -58,7 +58,7 @@ test('in a cluster, a limited queue bounds only the bursts, so that a node that 
 test('GLIDE shows its limit, or its default counts', async () => {
   await using client = await openGlide(url, { inflightRequestsLimit: 200 });
   assert.equal(new GlideStore(client).maxAttemptsInFlight, 50);
-  assert.equal(new GlideStore(without('inflightRequestsLimit', client)).maxAttemptsInFlight, 250);
+  assert.equal(new GlideStore(without('config', client)).maxAttemptsInFlight, 250);
 });
 
 test('mongodb: fewer readers ask together if the client waits only briefly for a connection', () => {
