@@ -95,9 +95,9 @@ describe('TypeScript', { concurrency: 2 }, () => {
     });
   }
 
-  test('TypeScript accepts every subpath under node10, which does not read exports', async () => {
-    const options = { moduleResolution: 'node10', module: 'commonjs' };
-    assertRead(await consumer.compile(['subpaths.cts'], options), '.d.cts');
+  test('TypeScript 6 accepts every subpath under node10, which does not read exports', async () => {
+    const options = { moduleResolution: 'node10', module: 'commonjs', ignoreDeprecations: '6.0' };
+    assertRead(await consumer.compile(['subpaths.cts'], options, 'tsc6'), '.d.cts');
   });
 
   test('the declarations need no types of Node.js if the DOM has AbortSignal', async () => {

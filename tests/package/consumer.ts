@@ -104,13 +104,17 @@ export class Consumer implements AsyncDisposable {
   }
 
   /** Compiles with the TypeScript of the repository. Resolves to the paths of all files that it read. */
-  async compile(files: string[], compilerOptions: Record<string, unknown>): Promise<string[]> {
+  async compile(
+    files: string[],
+    compilerOptions: Record<string, unknown>,
+    compiler = 'tsc',
+  ): Promise<string[]> {
     const options = { ...strictest, ...compilerOptions };
     this.#compilations += 1;
     const project = `tsconfig.${this.#compilations}.json`;
     await this.write(project, { compilerOptions: options, files });
     const args = ['-p', project, '--listFiles'];
-    const printed = await command(this.folder, 'tsc', args).catch(complain);
+    const printed = await command(this.folder, compiler, args).catch(complain);
     return printed.split('\n');
   }
 

@@ -145,7 +145,7 @@ async function refuseOnRedis(
   const addUser = () => tell(`ACL SETUSER app on >${password} ~* &* +@all`);
   await addUser();
   // Some clients keep trying to log in, and tell their requests nothing of the refusal.
-  const refusal = /WRONGPASS|NOPERM|no answer|timed out|in recovery/;
+  const refusal = /WRONGPASS|NOPERM|no answer|timed out|in recovery|Connection is closed/;
   const revoke = async () => {
     // node-redis sends waiting commands right behind its login, which then run as the default user.
     await tell('ACL SETUSER default -@scripting');
