@@ -21,6 +21,7 @@ import { drizzle as onPostgres } from 'drizzle-orm/node-postgres';
 import { type SQL, sql } from 'drizzle-orm/sql';
 import { transformSync } from 'esbuild';
 import { execa } from 'execa';
+import { CompiledQuery } from 'kysely';
 import { createPool } from 'mysql2/promise';
 import { Pool } from 'pg';
 import { DataTypes, Sequelize } from 'sequelize';
@@ -142,12 +143,16 @@ function connectMikroOrm({ type, url }: Database, setting: object = {}) {
 
 async function openMikroOrm(database: Database): Promise<Orm> {
   const orm = await connectMikroOrm(database);
+  await orm.connect();
+  const db = orm.em.getConnection('write').getClient();
   return {
     plain:
       database.type === 'postgres'
         ? new PostgresStore((text, values) => orm.em.execute(text.replace(/\$\d+/g, '?'), values))
-        : new MysqlStore((text, values) => orm.em.execute(text, values)),
-    recipe: database.recipe('MikroORM', { orm }),
+        : new MysqlStore((text, values) =>
+            orm.em.getKysely().executeQuery(CompiledQuery.raw(text, values)),
+          ),
+    recipe: database.recipe('MikroORM', { orm, db, CompiledQuery }),
     transaction: (work) => orm.em.fork().transactional(work),
     query: (text) => orm.em.execute(text),
     [Symbol.asyncDispose]: () => orm.close(),
@@ -266,7 +271,8 @@ for (const [server, open] of Object.entries({ PostgreSQL: openPostgres, MySQL: o
         await using database = await open();
         await using orm = await openOrm(database);
         assert.equal(await holdersAfterRollback(database, orm, orm.plain), 2);
-        assert.equal(hasWarned(), server === 'MySQL');
+        // The results of Kysely, on which MikroORM runs, lack the status of the connection.
+        assert.equal(hasWarned(), server === 'MySQL' && openOrm !== openMikroOrm);
       });
 
       // The recipe for TypeORM is the plain function.

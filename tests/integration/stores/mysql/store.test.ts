@@ -63,7 +63,9 @@ const orms = {
   },
   async MikroORM() {
     const orm = await MikroORM.init({ clientUrl: url, discovery: { warnWhenNoEntities: false } });
-    return { store: mysqlRecipe('MikroORM', { orm }), close: () => orm.close() };
+    await orm.connect();
+    const db = orm.em.getConnection('write').getClient();
+    return { store: mysqlRecipe('MikroORM', { orm, db, CompiledQuery }), close: () => orm.close() };
   },
 };
 

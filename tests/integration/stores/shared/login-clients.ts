@@ -160,7 +160,9 @@ function orms(type: 'postgres' | 'mysql'): Clients {
     async MikroORM({ href }) {
       const options = { clientUrl: href, discovery: { warnWhenNoEntities: false } };
       const orm = await (isPostgres ? PostgresOrm.init(options) : MysqlOrm.init(options));
-      return [recipe('MikroORM', { orm }), () => orm.close()];
+      await orm.connect();
+      const db = orm.em.getConnection('write').getClient();
+      return [recipe('MikroORM', { orm, db, CompiledQuery }), () => orm.close()];
     },
     Sequelize({ href }) {
       const sequelize = new Sequelize(href, { logging: false });
