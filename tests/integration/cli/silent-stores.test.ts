@@ -11,7 +11,8 @@ import {
 } from '../../support/command.js';
 import { startSilentServer } from '../../support/servers/silent.js';
 
-const noAnswer = /lock "job".*( within \d+ ms|timeout|closed|unexpected answer|no majority)/;
+const noAnswer =
+  /lock "job".*( within \d+ ms|timeout|closed|unexpected answer|Unknown RESP type|no majority)/;
 
 async function assertUnusable(store: string, wait = '1s'): Promise<void> {
   const outcome = await dlock(['-q', '--wait', wait, 'job', '--', 'echo', 'ran'], { store });

@@ -94,5 +94,5 @@ async function follow(store: string): Promise<void> {
 async function passHours(url: string, hours: number): Promise<void> {
   await using store = await openStore(url, { timeout: '1m' });
   const life = historyLife(store) - hours * 3_600_000;
-  assert.ok(await store.extend(lastRecord('import', 'success'), doneToken, life));
+  assert.ok(await store.releaseAfter?.(lastRecord('import', 'success'), doneToken, life));
 }
