@@ -8,8 +8,10 @@ import { exitCodes } from './exit-status.js';
 import { hideStderr } from './output/mute.js';
 
 const [required = ''] = /\d+/.exec(manifest.engines.node) ?? [];
+// Bun and Deno also report a version of Node.js, which says little about their features.
+const isNode = !process.versions.bun && !process.versions.deno;
 
-if (Number.parseInt(process.versions.node, 10) < Number(required)) {
+if (isNode && Number.parseInt(process.versions.node, 10) < Number(required)) {
   const found = `this is ${process.versions.node}, ${process.execPath}`;
   process.stderr.write(`dlock: Node.js ${required} or later is needed; ${found}\n`);
   process.exitCode = exitCodes.internalError;

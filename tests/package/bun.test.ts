@@ -107,3 +107,13 @@ describe("Bun's own clients", { concurrency: true }, () => {
     await program.says('refused');
   });
 });
+
+test('dlock starts on Bun 1.3, which reports Node.js 24', async () => {
+  await using older = await Consumer.create({ bun: '1.3.14' });
+  const runtime = [join(older.folder, 'node_modules/.bin/bun')] as const;
+  const args = ['--store', `file://${older.folder}/locks`, 'job', '--', 'echo', 'ran'];
+  assert.equal(
+    await older.run(join(older.installed, 'dist/cli/start.js'), { runtime, args }),
+    'ran',
+  );
+});
