@@ -1,4 +1,5 @@
 /** What happens to held leases while their process makes more attempts than the store can take. */
+import { getDefaultHighWaterMark } from 'node:stream';
 import type { Contestant, Session } from '../contestants/contestant.js';
 import { fromUrl, underLoad } from '../contestants/index.js';
 import { number, type Row } from '../table.js';
@@ -36,7 +37,7 @@ export const measure: Measure = {
     const rows = here.map(
       (contestant): Row => ({ contestant, cells: cells.get(contestant) ?? [] }),
     );
-    const text = `A process holds ${held.leases} leases with a ttl of ${held.ttl / 1_000} s. For three ttls, it takes and releases other locks at twice the rate that it reached before, as far as its processor allows. Pools have ${poolSize} connections. PostgreSQL and MariaDB mostly wait for these, and are measured side by side. With its defaults, node-redis writes only 16 KiB in each turn of the event loop on Node.js 20. The client that \`openStore\` creates has a higher \`highWaterMark\`.`;
+    const text = `A process holds ${held.leases} leases with a ttl of ${held.ttl / 1_000} s. For three ttls, it takes and releases other locks at twice the rate that it reached before, as far as its processor allows. Pools have ${poolSize} connections. PostgreSQL and MariaDB mostly wait for these, and are measured side by side. With its defaults, node-redis writes only ${getDefaultHighWaterMark(false) / 1_024} KiB in each turn of the event loop. The client that \`openStore\` creates has a higher \`highWaterMark\`.`;
     const columns = [
       'capacity, a second',
       'attempts a second',

@@ -4,9 +4,7 @@ import { SharedListeners } from './shared-listeners.js';
 
 const listeners = new SharedListeners<AbortSignal>((signal, onAbort) => {
   const listener = addAbortListener(signal, onAbort);
-  // Node.js uses its own `Symbol.dispose`, which may be missing in a context of node:vm.
-  const [dispose = Symbol.dispose] = Object.getOwnPropertySymbols(listener);
-  return (listener as unknown as Record<symbol, () => void>)[dispose] as () => void;
+  return () => listener[Symbol.dispose]();
 });
 
 /**
