@@ -27,6 +27,7 @@ function end(when) {
 
 // The runner loads this module, too.
 if (process.env.NODE_TEST_CONTEXT) {
+  // This channel misses failed `before` hooks and uncaught exceptions. After those, only the time limit ends the file.
   subscribe('tracing:node.test:error', () => {
     hasFailed = true;
   });
