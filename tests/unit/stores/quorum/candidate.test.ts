@@ -3,13 +3,14 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import { pause } from '../../../../src/base/time/clock.js';
+import { doneToken } from '../../../../src/base/token-format.js';
 import { adopt, type LockStore, StoreError, settled, tryAcquire } from '../../../../src/index.js';
 import { permanent } from '../../../../src/open/backend.js';
 import { ManagedStore } from '../../../../src/open/managed-store.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 import { altered, assertFree, thief } from '../../../../src/testing/fixture.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
-import { arriveAfter, type Fate, fail, pass, replyAfter } from '../../../support/fates.js';
+import { arriveAfter, type Fate, fail, hang, pass, replyAfter } from '../../../support/fates.js';
 import { cut } from '../../../support/scripted-store.js';
 import { fated, type Memories, memories } from './members.js';
 
@@ -125,6 +126,25 @@ for (const roundTrip of [30, 70, 150, 300, 400]) {
     assert.ok(elapsed < 4 * roundTrip, `${elapsed} ms`);
   });
 }
+
+test('a member that hangs while it catches up does not use up a short lease', async () => {
+  const [one, two, three] = memories(3);
+  const fates = [arriveAfter(50)];
+  const store = new QuorumStore([one, two, fated(three, () => fates.shift() ?? hang)]);
+  await two.acquire('import', thief, 100);
+  assert.ok(await clock.passing(tryAcquire(store, 'import', { ttl: 1_500 })));
+});
+
+test('a refusal waits only once for the mark of a member that hangs', async () => {
+  const [marked, one, two, ...free] = memories(4);
+  await marked.acquire('import', doneToken, 60_000);
+  for (const member of [one, two]) await member.acquire('import', thief, 60_000);
+  const store = new QuorumStore([marked, one, two, ...free, fated(memories(3)[0], () => hang)]);
+  const start = clock.monotonic();
+  assert.equal(await clock.passing(tryAcquire(store, 'import')), null);
+  const elapsed = clock.monotonic() - start;
+  assert.ok(elapsed < 500, `${elapsed} ms`);
+});
 
 describe('after a lost round of a quorum within a quorum', () => {
   for (const [what, fates] of Object.entries({ succeeds: [pass], fails: [pass, fail] })) {
