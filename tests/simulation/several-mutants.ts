@@ -80,8 +80,8 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'the disposal of several leases disposes of only the first',
     file: 'api/all/leases.ts',
-    text: 'await Promise.all(this.#leases.map((lease) => lease[asyncDispose]()));',
-    replacement: 'await this.#leases[0]?.[asyncDispose]();',
+    text: 'await Promise.all(this.#leases.map((lease) => lease[Symbol.asyncDispose]()));',
+    replacement: 'await this.#leases[0]?.[Symbol.asyncDispose]();',
   },
   {
     name: 'a leader starts its next body before the last one has ended',
