@@ -127,6 +127,13 @@ for (const roundTrip of [30, 70, 150, 300, 400]) {
   });
 }
 
+test('a member that is still catching up after half of the ttl keeps its token', async () => {
+  const [one, two, three] = memories(3);
+  const store = new QuorumStore([one, two, fated(three, () => arriveAfter(200))]);
+  await two.acquire('import', thief, 60_000);
+  assert.ok(await clock.passing(tryAcquire(store, 'import', { ttl: 1_000 })));
+});
+
 test('a member that hangs while it catches up does not use up a short lease', async () => {
   const [one, two, three] = memories(3);
   const fates = [arriveAfter(50)];
