@@ -91,7 +91,7 @@ export function inspectPostgres(
       const [change, isHeld] = holder.isShared
         ? [
             `holders = holders - tokens.mine || jsonb_build_object(tokens.replacement, ${entry})`,
-            `token = '>shared' AND jsonb_exists(holders, tokens.mine)`,
+            `token = '>shared' AND CAST(holders -> tokens.mine ->> 0 AS float8) > ${now}`,
           ]
         : ['token = tokens.replacement, holders = NULL', 'token = tokens.mine'];
       // $1 is the key, $2 the holder's token, and $3 the token that replaces it.

@@ -13,6 +13,7 @@ import {
   pageSize,
 } from '../shared/inspect.js';
 import { fenceKey, holdersKey, queueKeys } from './keys.js';
+import { basics } from './lua-fragments.js';
 
 /** A client of node-redis: for a server, a cluster or sentinels. `sendCommand` has different parameters in each. */
 export interface CommandClient {
@@ -30,18 +31,22 @@ export interface CommandClient {
  * A Redis that is full checks only the first write of a script. So that write is PEXPIRE, which needs no memory.
  */
 const replaceScript = `
+local call = redis.call
 local lock, holders = KEYS[1], KEYS[2]
 local token, newToken = ARGV[1], ARGV[2]
-local held, life = redis.call('GET', lock), redis.call('PTTL', lock)
-local ends = held == '>shared' and holders ~= lock and redis.call('ZSCORE', holders, token)
+local held, life = call('GET', lock), call('PTTL', lock)
+local ends = held == '>shared' and holders ~= lock and call('ZSCORE', holders, token)
 if life < 0 or (held ~= token and not ends) then return 0 end
+if ends then ${basics}
+  if tonumber(ends) <= now then return 0 end
+end
 life = string.format('%.0f', life + 1)
-redis.call('PEXPIRE', lock, life)
+call('PEXPIRE', lock, life)
 if ends then
-  redis.call('ZADD', holders, ends, newToken)
-  redis.call('ZREM', holders, token)
+  call('ZADD', holders, ends, newToken)
+  call('ZREM', holders, token)
 else
-  redis.call('SET', lock, newToken, 'PX', life)
+  call('SET', lock, newToken, 'PX', life)
 end
 return 1`;
 
