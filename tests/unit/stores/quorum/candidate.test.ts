@@ -127,20 +127,29 @@ for (const roundTrip of [30, 70, 150, 300, 400]) {
   });
 }
 
-test('a member that is still catching up after half of the ttl keeps its token', async () => {
+test('a distant member can catch up and decide, even if that takes more than half of the ttl', async () => {
   const [one, two, three] = memories(3);
   const store = new QuorumStore([one, two, fated(three, () => arriveAfter(200))]);
   await two.acquire('import', thief, 60_000);
   assert.ok(await clock.passing(tryAcquire(store, 'import', { ttl: 1_000 })));
 });
 
-test('a member that hangs while it catches up does not use up a short lease', async () => {
-  const [one, two, three] = memories(3);
-  const fates = [arriveAfter(50)];
-  const store = new QuorumStore([one, two, fated(three, () => fates.shift() ?? hang)]);
-  await two.acquire('import', thief, 100);
-  assert.ok(await clock.passing(tryAcquire(store, 'import', { ttl: 1_500 })));
-});
+for (const [ttl, busy] of [
+  [1_500, 100],
+  [1_500, 800],
+  [30_000, 100],
+] as const) {
+  test(`a member that hangs while it catches up hardly delays a lock that is free after ${busy} ms, at a ttl of ${ttl} ms`, async () => {
+    const [one, two, three] = memories(3);
+    const fates = [arriveAfter(50)];
+    const store = new QuorumStore([one, two, fated(three, () => fates.shift() ?? hang)]);
+    await two.acquire('import', thief, busy);
+    const start = clock.monotonic();
+    assert.ok(await clock.passing(tryAcquire(store, 'import', { ttl })));
+    const elapsed = clock.monotonic() - start;
+    assert.ok(elapsed < busy + 400, `${elapsed} ms`);
+  });
+}
 
 test('a refusal waits only once for the mark of a member that hangs', async () => {
   const [marked, one, two, ...free] = memories(4);
