@@ -4,7 +4,8 @@
  *
  * - A try awaits the releases, and asks once more, all within its time limit (`try` in `request.ts`).
  * - A wait goes on meanwhile, and does not count the refusal as proof that the lock is held (`waiting/evidence.ts`). If
- *   it runs out in doubt, it still reports "held".
+ *   it runs out while a lease of this process is a suspect, it ends with an error. Failed attempts do not count, or a
+ *   lock that is really held would cause errors after each outage.
  * - With `waitForStore`, a call ends with an error instead of "held" if it is in doubt, or if any leftover of its lock
  *   is unreleased (`nullUnlessInDoubt` in `api/acquire.ts`).
  * - The attempt of `once` on its period releases no suspects. If it is in doubt, the call goes on with a try or a wait.
@@ -63,6 +64,11 @@ export function deleteUnreleased(leftover: Unreleased): void {
 /** Unlike `suspectsOf`, this also counts the requests that were just aborted, or that the store has refused after all. */
 export function hasUnreleased({ store, name }: Lock): boolean {
   return registries.some((registry) => registry.get(store)?.has(name));
+}
+
+/** Whether a lease of this process may still hold the lock, because its release has failed. */
+export function hasFailedRelease({ store, name }: Lock): boolean {
+  return endedLeases.get(store)?.has(name) ?? false;
 }
 
 /** The suspects that are most likely to hold the lock. */

@@ -497,3 +497,13 @@ describe('background releases', () => {
     assert.ok(count('release') > 10, 'they go on');
   });
 });
+
+test('a wait that ends while a release of this process keeps failing is not told "held"', async () => {
+  const wait = () => locked(store, 'report', () => {}, { wait: '3s' });
+  const lease = await clock.passing(acquire(store, 'report', { ttl: '2m' }));
+  const earlier = assert.rejects(wait(), StoreError);
+  fates.release = fail;
+  await assert.rejects(clock.passing(lease.release()), StoreError);
+  await clock.passing(earlier);
+  await assert.rejects(clock.passing(wait()), StoreError);
+});
