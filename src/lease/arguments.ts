@@ -1,6 +1,8 @@
 /** Checks the arguments that come before the options: the store, the name, the period and the body. */
+import { isGeneratorObject } from 'node:util/types';
 import { requirements } from '../base/arguments/arguments.js';
 import { checkLength, checkName, lockNamed } from '../base/arguments/names.js';
+import { periodMistake } from '../base/arguments/periods.js';
 import { shown } from '../base/errors/shown.js';
 import type { LockStore } from '../store.js';
 
@@ -23,12 +25,28 @@ export function checkPeriod(name: string, period: unknown): void {
   const must = requirements(lockNamed(name));
   must(TypeError, isPeriod, 'The period', 'be a non-empty, well-formed string', period);
   checkLength(`The period of ${lockNamed(name)}`, period as string);
+  const mistake = periodMistake(period as string);
+  if (mistake) throw new TypeError(`The period ${shown(period)} of ${lockNamed(name)} ${mistake}`);
 }
 
 /** Checks the body. Callers easily pass the options before it. */
 export function checkBody(name: string, body: unknown): void {
   const must = requirements(lockNamed(name));
   must(TypeError, isFunction(body), 'The body', 'be a function, given before the options', body);
+  // Unlike `util.types`, the tag also shows through `bind`.
+  if (/GeneratorFunction$/.test(Object(body)[Symbol.toStringTag])) throw generatorAsBody(name);
+}
+
+/** Returns what a body has returned. A body such as `() => importPages()` must not count as done for a generator. */
+export function checkResult<T>(name: string, result: T): T {
+  if (isGeneratorObject(result)) throw generatorAsBody(name);
+  return result;
+}
+
+function generatorAsBody(name: string): TypeError {
+  return new TypeError(
+    `The body of ${lockNamed(name)} must not return a generator, whose code would not run: iterate over it with "for await" inside an async function`,
+  );
 }
 
 function isFunction(value: unknown): boolean {

@@ -73,7 +73,8 @@ export interface OnceOptions extends Omit<AcquireOptions, 'limit'> {
   /**
    * How long a period is remembered as done, in milliseconds. It must be longer than any server can be late. In a
    * quorum with a member that cannot tell how long a lock still lives (Memcached), this time begins anew whenever a
-   * server comes late. Default: 24 hours.
+   * server comes late. Default: 24 hours, or a little longer than the day, week, month, quarter or year that the
+   * period names.
    */
   retain?: number | undefined;
 }

@@ -1,25 +1,70 @@
-/** Notices the usual mistakes in naming a period of `once`, which would otherwise skip or repeat runs in silence. */
+/** The labels of the periods of `once`: for how long they are remembered, and which of them can only be mistakes. */
 
 import { shown } from '../errors/shown.js';
-import { parseDuration } from './duration.js';
+import { defaults } from './defaults.js';
 
-const frequency = /^@?(hourly|daily|nightly|midnight|weekly|monthly|yearly|annually)$|^@?every\s/i;
-/** Five to seven fields, of which the first two have no letters. */
-const cronFields = /^([\d*?,/-]+\s+){2}([\w*?,/#-]+\s+){2,4}[\w*?,/#-]+$/;
+/** A longer label is an id. The limit also keeps the patterns below fast. */
+const longestLabel = 200;
 
-/** A warning if the period looks like a mistake. `retain` is undefined unless the caller has set it. */
-export function periodWarning(period: string, retain?: number): string | undefined {
-  if (isInterval(period)) {
-    return `The period ${shown(period)} is only a label, not a schedule: after one run, all others are skipped until retain ends. Name each run by its time, such as 2026-11-24T05`;
-  }
-  if (retain === undefined && /^20\d\d-(0[1-9]|1[0-2]|W\d\d|Q[1-4])$/.test(period)) {
-    return `The period ${shown(period)} is remembered for only 24 hours, and can then run again. Set retain to more than its length`;
-  }
-  return undefined;
+const hour = 3_600_000;
+const day = 24 * hour;
+
+/** The usual ways to write a unit of the calendar, each with a time that is somewhat longer than that unit. */
+const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
+  [/^20\d\d(\d{4}|\W\d\d?\W\d\d?)$|^\d\d?\W\d\d?\W20\d\d$/, 26 * hour], // 2026-11-24, 24.11.2026
+  [/^20\d\d\W?W\d\d?$/i, 8 * day], // 2026-W48
+  [/^20\d\d(\W\d\d?|0[1-9]|1[0-2])$/, 32 * day], // 2026-11
+  [/^20\d\d\W?Q[1-4]$|^\d\d?\W20\d\d$/i, 93 * day], // 2026-Q4, Q4-2026, 11/2026
+  [/^20\d\d(\W?H[12])?$/i, 367 * day], // 2026, 2026-H2
+];
+
+/** The other labels of the calendar could also be ids, such as the order `2042`. */
+const certainMonthOrQuarter = /^20\d\d-(0[1-9]|1[0-2]|Q[1-4])$/;
+
+/**
+ * The default of `retain`, in milliseconds. It outlasts a period that is named by the calendar, even with words before
+ * or after the date.
+ *
+ * @throws RangeError if the store cannot remember a month or a quarter until it is over.
+ */
+export function defaultRetain(period: string, maxTtl = Infinity): number {
+  const date = period.length > longestLabel ? '' : period.replace(/^\D+|\D+$/g, '');
+  const retain = calendar.find(([label]) => label.test(date))?.[1] ?? defaults.retain;
+  if (retain <= maxTtl || !certainMonthOrQuarter.test(period)) return Math.min(retain, maxTtl);
+  throw new RangeError(
+    `The period ${shown(period)} could run twice, since this store remembers it for at most ${Math.floor(maxTtl / day)} days: use another store, or set retain if no call comes later than that`,
+  );
 }
 
-function isInterval(period: string): boolean {
-  // A longer number with a letter, such as 481516d, is more likely an id.
-  if (parseDuration(period)) return !/^\d{4,}d$/i.test(period);
-  return frequency.test(period) || (period.includes('*') && cronFields.test(period));
+/** Text that could also be an id is left out: `123456d` is a hash of git, and `fix-undefined-id` a branch. */
+const schedules = [
+  /^@?(hourly|daily|nightly|midnight|weekly|monthly|quarterly|yearly|annually)$|^@every\s/i,
+  /^(every )?([1-9]\d{0,2}(ms|[smh])|[1-9]\d?[dwy])$/,
+  /^(every (\d+ ?)?|[1-9]\d{0,2} ?)(sec|second|min|minute|hr|hour|day|week|month|year)s?$/i,
+  // A cron pattern: five to seven fields, of which the first two have no letters.
+  /^(?=.*\*)([\d*?,/-]+\s+){2}([\w*?,/#-]+\s+){2,4}[\w*?,/#-]+$/,
+];
+
+/** A command, a variable or a format that no shell, template or `date` has replaced. */
+const unexpanded = [
+  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`|^\$[A-Z_]+$/,
+  /^\+?(%[A-Za-z][-_:/. T]?)+$/,
+];
+
+/** What JavaScript makes of a value that is missing, or is not a string. */
+const missingValues = [
+  /\[object \w+\]|Invalid [Dd]ate/,
+  /^([a-z]+[-_:/. ])?(\d+[-_:/. T])*(undefined|NaN)([-_:/. T](\d+|undefined|NaN))*$/,
+];
+
+const mistakes: readonly (readonly [labels: readonly RegExp[], reason: string])[] = [
+  [schedules, 'is a schedule, but must name one run: pass its time, such as 2026-11-24T05'],
+  [unexpanded, 'was not expanded: let a shell or your template fill in the time of the run'],
+  [missingValues, 'contains a missing or invalid value: check the code that builds it'],
+];
+
+/** Why the period can only be a mistake, and the remedy. All runs would have this period, and only the first would run. */
+export function periodMistake(period: string): string | undefined {
+  if (period.length > longestLabel) return undefined;
+  return mistakes.find(([labels]) => labels.some((label) => label.test(period)))?.[1];
 }

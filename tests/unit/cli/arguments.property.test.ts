@@ -90,7 +90,7 @@ const runDefaults = {
   minHold: 0,
   maxHold: Infinity,
   limit: 1,
-  retain: 86_400_000,
+  retain: undefined,
   conflictExitCode: 75,
   grace: 5_000,
   warnings: [],

@@ -89,9 +89,8 @@ test('1M is a minute in every option, with a warning', () => {
   }
 });
 
-test('a period gets a warning if it is a schedule, or a month without --retain', () => {
-  for (const period of ['1h', '0 * * * *', '2026-12']) {
-    assert.equal(read('--once', period).warnings.length, 1, period);
-  }
-  assert.deepEqual(read('--once', '2026-12', '--retain', '32d').warnings, []);
+test('a period is refused if it is a schedule, or was not expanded', () => {
+  for (const period of ['1h', '0 * * * *', '$(date -u +%FT%H)'])
+    assert.throws(() => read('--once', period), /the period ".*" of --once .*: /);
+  assert.equal(read('--once', '2026-12').period, '2026-12');
 });

@@ -1,37 +1,75 @@
-/** Random periods that look like a mistake, and similar ones that do not. */
+/** Periods that are mistakes, similar ones that are not, and for how long a period is remembered. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { periodWarning } from '../../../../src/base/arguments/periods.js';
+import { defaultRetain, periodMistake } from '../../../../src/base/arguments/periods.js';
 import { checkCases, optional } from '../../../support/properties.js';
 
-const shares = { warned: 0.12, silent: 0.25 };
+const [hour, day] = [3_600_000, 86_400_000];
 const times = fc
   .date({ min: new Date('2000-01-01'), max: new Date('2099-12-31'), noInvalidDate: true })
   .map((date) => date.toISOString());
 
-test('an interval in place of a period gets a warning, unless a time follows it', () => {
+test('an interval in place of a period is a mistake, unless a time follows it', () => {
   const cronField = fc.constantFrom('*', '0', '*/5', '1-5', '1,15');
   const intervals = fc.oneof(
     fc
-      .tuple(fc.integer({ min: 1, max: 999 }), fc.constantFrom('s', 'm', 'h', 'd', ' days'))
+      .tuple(fc.integer({ min: 1, max: 99 }), fc.constantFrom('s', 'm', 'h', 'd', ' days', 'min'))
       .map((words) => words.join('')),
     fc.mixedCase(fc.constantFrom('hourly', '@daily', 'nightly', 'weekly', '@monthly')),
     fc.array(cronField, { minLength: 4, maxLength: 6 }).map((fields) => `${fields.join(' ')} *`),
   );
+  const shares = { refused: 0.12, accepted: 0.25 };
   return checkCases(fc.tuple(intervals, optional(times)), shares, ([interval, time]) => {
-    const warning = periodWarning(time ? `${interval} ${time}` : interval);
-    assert.match(warning ?? '', time ? /^$/ : /only a label/);
-    return warning ? 'warned' : 'silent';
+    const mistake = periodMistake(time ? `${interval} ${time}` : interval);
+    assert.match(mistake ?? '', time ? /^$/ : /is a schedule/);
+    return mistake ? 'refused' : 'accepted';
   });
 });
 
-test('a month without retain gets a warning, and a shorter period does not', () => {
-  const month = '2026-11'.length;
-  const cases = fc.tuple(times, optional(fc.constantFrom(10, 13, 16, 24)), optional(fc.nat()));
-  return checkCases(cases, shares, ([time, length = month, retain]) => {
-    const warning = periodWarning(time.slice(0, length), retain);
-    assert.match(warning ?? '', length === month && retain === undefined ? /Set retain/ : /^$/);
-    return warning ? 'warned' : 'silent';
-  });
+test('the remains of a failed substitution are a mistake', () => {
+  const unexpanded = [
+    '$(date -u +%FT%H)',
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: no shell has expanded it.
+    'run-${HOUR}',
+    '$HOUR',
+    '{{ ds }}',
+    '`date`',
+    '%Y-%m-%d',
+  ];
+  for (const period of unexpanded) assert.match(`${periodMistake(period)}`, /not expanded/, period);
+  const missing = ['undefined', 'run-undefined', '2026-NaN', '[object Promise]', 'Invalid Date'];
+  for (const period of missing) assert.match(`${periodMistake(period)}`, /missing/, period);
+});
+
+test('an id is no mistake, even if it looks a little like one', () => {
+  const ids = ['123456d', '365d', '12345s', '0', '05h', 'daily-2026-11-24', 'every user 42'];
+  ids.push('fix-undefined-id', 'evt_1NaN4xKq', '<a$b@example.org>', '$1432:example.org', '%E2%82');
+  ids.push('{3F2504E0-4F89-11D3-9A0C-0305E82C3301}', 'arn:aws:s3:::bucket/*', '$('.repeat(500_000));
+  for (const id of ids) assert.equal(periodMistake(id), undefined, id.slice(0, 50));
+});
+
+test('the default of retain outlasts the unit of the calendar that a period names', () => {
+  const labels: [longest: number, periods: string[]][] = [
+    [25 * hour, ['2026-11-24', '20261124', '2026/1/4', '24.11.2026', 'report 2026-11-24']],
+    [7 * day + hour, ['2026-W48', '2026W7']],
+    [31 * day + hour, ['2026-11', '2026-1', '202611', '2026/11', 'invoices-2026-11']],
+    [92 * day + hour, ['2026-Q4', '2026q4', 'Q4-2026']],
+    [366 * day, ['2026', 'FY2026']],
+  ];
+  for (const [longest, periods] of labels) {
+    for (const period of periods) {
+      const retain = defaultRetain(period);
+      assert.ok(retain > longest && retain < 1.2 * longest, period);
+    }
+  }
+  for (const period of ['2026-11-24T05', '2026-11-24T05:00:00Z', '1999', '202699', 'evt_2026a1'])
+    assert.equal(defaultRetain(period), day, period);
+});
+
+test('a month that the store cannot remember is refused, but no period that may be an id', () => {
+  const most = 30 * day;
+  for (const period of ['2026-11', '2026-Q4'])
+    assert.throws(() => defaultRetain(period, most), /^RangeError: .*30 days: .*set retain/);
+  for (const id of ['2042', '202611', 'INV-2026-11']) assert.equal(defaultRetain(id, most), most);
 });
