@@ -8,6 +8,7 @@ import { LeaseLostError } from '../base/errors/errors.js';
 import { warn } from '../base/errors/warnings.js';
 import { Alarm } from '../base/time/alarm.js';
 import { Sleep } from '../base/time/sleep.js';
+import { checkResult } from '../lease/arguments.js';
 import type { HeldLease } from '../lease/lease.js';
 import { heldTooLong } from '../lease/losses.js';
 import { dropListeners } from '../lease/signals.js';
@@ -62,19 +63,26 @@ export async function lockJob(plan: Plan, wait: number): Promise<JobLock | undef
 /**
  * Counts the attempt in the store, runs the body, and records how it has ended. Rejects only if the body has not
  * started; a failed request may have used up the attempt all the same.
+ *
+ * @param report tells the application of a failure. It is called before the failure is recorded, since other processes
+ * take a recorded failure for reported. `mayBeDone` is true if the body has called `recordIn`.
  */
 export async function runAttempt(
   plan: Plan,
   records: RunRecords,
   lease: HeldLease,
   attempt: number,
+  report?: (failure: Failure, mayBeDone: boolean) => void,
 ): Promise<Result> {
   const { stopping, aborting } = plan.shutdown;
   const { time, period } = records.slot;
   const progress = { isCounted: false, hasSucceeded: false, recordsItself: false };
   let failure: Promise<Failure> | undefined;
   const fail = (error: unknown) => {
-    failure ??= recordFailure(plan, records, attempt, failureOf(error, plan, lease));
+    if (failure) return failure;
+    const ending = failureOf(error, plan, lease);
+    report?.(ending, progress.recordsItself);
+    failure = recordFailure(plan, records, lease, attempt, ending);
     return failure;
   };
   const runBody = async (run: Run) => {
@@ -88,6 +96,7 @@ export async function runAttempt(
     const endWatch = watchStop(plan);
     const value = await withinMaxHold(plan, body).finally(endWatch);
     if (progress.recordsItself) return value;
+    checkResult(plan.name, value);
     // A body that has read its signal may have returned early because of it.
     if (lease.isWatched || !lease.held) lease.signal.throwIfAborted();
     progress.hasSucceeded = true;
@@ -95,7 +104,7 @@ export async function runAttempt(
   };
   const work = async (_: unknown, run: Run) => {
     stopping.throwIfAborted();
-    await records.write(attempt, 'began');
+    await records.write(attempt, 'began', lease);
     progress.isCounted = true;
     return runBody(run).catch(async (error: unknown) => {
       // Record the failure before the lock is released, so that the next holder finds it.
@@ -116,16 +125,17 @@ export async function runAttempt(
   }
 }
 
-/** Records how the attempt has ended. Never rejects. If the store fails, the attempt counts as interrupted. */
+/** Records how the attempt has ended. Never rejects. If the store keeps failing, the attempt counts as interrupted. */
 async function recordFailure(
   plan: Plan,
   records: RunRecords,
+  lease: HeldLease,
   attempt: number,
   failure: Failure,
 ): Promise<Failure> {
   const { outcome } = failure;
   if (outcome !== 'stopped') addToHistory(plan, 'failure');
-  if (outcome !== 'lost') await records.write(attempt, outcome).catch(() => {});
+  if (outcome !== 'lost') await records.write(attempt, outcome, lease).catch(() => {});
   return failure;
 }
 

@@ -2,7 +2,6 @@
 import { periodLock } from '../../../src/base/arguments/names.js';
 import { must } from '../invariants.js';
 import {
-  type Attempt,
   type Generation,
   type History,
   hasReported,
@@ -45,7 +44,6 @@ function checkReported(history: History, run: Run): void {
   if (last && !last.end && options.maxHold === undefined) return;
   // The caller of `job.run` gets its error.
   if (last?.isByHand && (last.isRejected || last.end?.how !== 'killed')) return;
-  if (last && diedBeforeItsReport(history, last)) return;
   const isInStore =
     last && options.catchUp !== 0 && !history.had(['data loss'], last.start - options.ttl);
   // A process that starts looks at the latest due run, and at the one before.
@@ -58,22 +56,6 @@ function checkReported(history: History, run: Run): void {
   );
   const details = `${named(run)}, although ${witness?.process.name} is still running`;
   must(isTold || !witness, 'a run is completed or reported', details);
-}
-
-/** A process records a failure, releases its two locks, and then reports it. No later process repeats that report. */
-function diedBeforeItsReport(history: History, { member, start, end }: Attempt): boolean {
-  const { options, store } = history.script;
-  const failedAt = Math.min(
-    end?.how === 'threw' ? end.at : Infinity,
-    start + (options.maxHold ?? Infinity),
-  );
-  const { exitedAt } = member;
-  const isQuick = exitedAt <= failedAt + 6 * store.latency;
-  return (
-    exitedAt < Infinity &&
-    exitedAt >= failedAt &&
-    (isQuick || history.had(outages, failedAt, exitedAt, member))
-  );
 }
 
 /** If the fleet was calm for long enough before the next run, a server that may begin the run has done so. */
