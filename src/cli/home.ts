@@ -1,12 +1,28 @@
 /** The directory for locks if no store is named. */
 import { accessSync, constants, mkdirSync, statSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { shown } from '../base/errors/shown.js';
 import { UnusableStore } from '../open/client.js';
 import { listedUser } from '../open/user.js';
 
 /** The directory for locks, relative to the home directory. */
 const subdirectory = '.local/state/dlock';
+
+/** The variables of platforms on which each replica of a program has its own files. */
+const platformVariables = [
+  'KUBERNETES_SERVICE_HOST',
+  'ECS_CONTAINER_METADATA_URI_V4', // Amazon ECS and Fargate
+  'K_SERVICE', // Google Cloud Run
+  'CLOUD_RUN_JOB',
+  'CONTAINER_APP_NAME', // Azure Container Apps
+  'CONTAINER_APP_JOB_NAME',
+  'DYNO', // Heroku
+  'FLY_MACHINE_ID',
+  'RENDER_INSTANCE_ID',
+  'RAILWAY_REPLICA_ID',
+  'CF_INSTANCE_GUID', // Cloud Foundry
+];
 
 /**
  * All runs of a user must find the same directory, whether in a shell, from cron or as a service. Otherwise they
@@ -15,14 +31,24 @@ const subdirectory = '.local/state/dlock';
  * as services often have, gets a directory in /tmp.
  *
  * @param listedHome the home directory from the system's list of users; undefined if the user is not listed.
- * @throws UnusableStore if the user has a home directory, but it cannot be used.
+ * @throws UnusableStore in a container that may have replicas, and if the user's home directory cannot be used.
  */
 export function userDirectory(listedHome = listedUser()?.homedir): string {
   const user = process.getuid?.();
-  if (!listedHome || listedHome === '/nonexistent') return `/tmp/dlock-${user}`;
-  const problem = prepare(listedHome, user);
-  if (problem === undefined) return join(listedHome, subdirectory);
+  const hasHome = listedHome && listedHome !== '/nonexistent';
+  const directory = hasHome ? join(listedHome, subdirectory) : `/tmp/dlock-${user}`;
+  refuseInReplica(directory);
+  const problem = hasHome ? prepare(listedHome, user) : undefined;
+  if (problem === undefined) return directory;
   throw new UnusableStore(`${problem}; name a place for the locks with --store or DLOCK_STORE`);
+}
+
+function refuseInReplica(directory: string): void {
+  const variable = platformVariables.find((name) => process.env[name]);
+  if (!variable) return;
+  throw new UnusableStore(
+    `no store is named, and a lock in this container (${variable} is set) would not exclude other replicas; set DLOCK_STORE to the URL of a server that they share, or to ${pathToFileURL(directory)} if the lock is only for this container`,
+  );
 }
 
 /** Creates the subdirectory if it does not exist. Returns why it cannot be used, or undefined if it can. */

@@ -8,7 +8,15 @@ import { before, describe, test } from 'node:test';
 import { execa } from 'execa';
 import { userDirectory } from '../../../src/cli/home.js';
 import { UnusableStore } from '../../../src/open/client.js';
-import { assertLine, cli, fresh, home, needsLinux } from '../../support/command.js';
+import {
+  assertLine,
+  cli,
+  dlock,
+  fileStore,
+  fresh,
+  home,
+  needsLinux,
+} from '../../support/command.js';
 
 const user = process.getuid?.() ?? -1;
 const notRoot = user === 0 ? false : 'only root can create files and processes of other users';
@@ -24,6 +32,18 @@ async function newHome(): Promise<string> {
 
 const refused = (pattern: RegExp) => (error: unknown) =>
   error instanceof UnusableStore && pattern.test(error.message) && /--store/.test(error.message);
+
+test('in a container that may have replicas, dlock needs a store, and names its own directory as one', async () => {
+  const command = ['job', '--', 'echo', 'ran'];
+  const inPod = (variable: string, store?: string) =>
+    dlock(command, { env: { [variable]: 'set', DLOCK_STORE: store } });
+  for (const variable of ['KUBERNETES_SERVICE_HOST', 'K_SERVICE', 'DYNO']) {
+    const refusal = await inPod(variable);
+    assert.deepEqual([refusal.exitCode, refusal.stdout], [69, '']);
+    assertLine(refusal, new RegExp(`${variable} is set.*DLOCK_STORE.* file:///\\S*dlock`));
+  }
+  assert.equal((await inPod('KUBERNETES_SERVICE_HOST', fileStore())).stdout, 'ran\n');
+});
 
 describe('the home directory from the list of users', () => {
   test('the locks are in a private directory inside it, also if it is a link', async () => {
