@@ -6,7 +6,10 @@
  */
 export const doneToken = 'done';
 
-/** The token with which `dlock --break` replaces the token of a holder. In a shared lock, it has a suffix. */
+/**
+ * The token with which `dlock --break` replaces the token of a holder. In a shared lock, and for `--force`,
+ * it has a suffix.
+ */
 export const brokenToken = 'broken';
 
 /** The last digits of every new token. Redis's scripts tell Dlock's holders from those of other libraries by them. */

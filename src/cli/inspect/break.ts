@@ -4,6 +4,7 @@
  * happens before the lock is free, since the expiry stays as it was.
  */
 
+import { randomBytes } from 'node:crypto';
 import { partsOf, periodLock } from '../../base/arguments/names.js';
 import { reasonOf } from '../../base/errors/errors.js';
 import { shown } from '../../base/errors/shown.js';
@@ -39,6 +40,9 @@ interface Tools {
 
 type Request = Inspection & { action: 'break' };
 
+/** A holder that has lost its lock by this or an earlier break, and the token that has replaced it. */
+type Taken = Holder & { readonly replacement: string };
+
 /** By how many milliseconds the age of a lease may be wrong: the members of a quorum grant it at different times. */
 const ageTolerance = 500;
 
@@ -50,13 +54,12 @@ export async function breakLock(tools: Tools, request: Request): Promise<number>
     messages.write('error', `${why}; nothing was changed`);
     return exitCodes.held;
   };
-  const named = period === undefined ? undefined : await survey.lock(periodLock(name, period));
-  const lock = await survey.lock(name);
+  const { lock, named } = await readLock(survey, request);
   if (lock.isForeign) return refuse(aboutForeignKey(name));
   const holders = lock.holders.filter(
     (each) => !named || isBroken(each) || mayBeRunnerOf(each, named),
   );
-  const taken = await take(tools, name, holders);
+  const taken = await take(tools, name, holders, isForced);
   if (holders.length > 0 && taken.length === 0)
     return refuse(`${shown(name)} was released or has changed hands meanwhile`);
   const isSpared = holders.length < lock.holders.length;
@@ -69,7 +72,7 @@ export async function breakLock(tools: Tools, request: Request): Promise<number>
   // Finding the periods may take long, so the lock is taken first. But --force frees the lock last, since the next
   // holder must find the periods free.
   if (!isForced) await conclude(tools, name, taken, isForced);
-  const periods = await breakPeriods(tools, request, named).finally(
+  const periods = await breakPeriods(tools, request, named, taken).finally(
     () => isForced && conclude(tools, name, taken, isForced),
   );
   const hasTaken = taken.length > 0 || periods.hasTaken;
@@ -82,6 +85,22 @@ export async function breakLock(tools: Tools, request: Request): Promise<number>
     );
   }
   return periods.isBlocked || (isSpared && !hasTaken) ? exitCodes.held : exitCodes.success;
+}
+
+/**
+ * Reads the lock, and the period of `--once` before and after it. A run that has ended in between is left out, since
+ * the lock may then have been read with its next holder.
+ */
+async function readLock(
+  survey: Survey,
+  { name, period }: Request,
+): Promise<{ lock: LockStatus; named?: LockStatus }> {
+  if (period === undefined) return { lock: await survey.lock(name) };
+  const before = await survey.lock(periodLock(name, period));
+  const lock = await survey.lock(name);
+  const after = (await survey.lock(before.name)).holders.map(({ token }) => token);
+  const holders = before.holders.filter(({ token }) => after.includes(token));
+  return { lock, named: { ...before, holders } };
 }
 
 /**
@@ -99,16 +118,17 @@ async function breakPeriods(
   tools: Tools,
   { name, period, isForced }: Request,
   named: LockStatus | undefined,
+  ofLock: readonly Taken[],
 ): Promise<{ hasTaken: boolean; isBlocked: boolean }> {
   const { store, survey, messages } = tools;
-  const periods = named ? [named] : await abandonedPeriods(tools, name);
+  const periods = named ? [named] : await abandonedPeriods(tools, name, ofLock);
   const transactions = await survey.transactions(name, period);
   for (const each of transactions) messages.write('error', aboutTransaction(each));
   let hasTaken = false;
   for (const { name, holders } of periods) {
     if (transactions.some((each) => each.name === name)) continue;
     const running = holders.filter((each) => !isDone(each));
-    const taken = await take(tools, name, running).catch((cause) => {
+    const taken = await take(tools, name, running, isForced).catch((cause) => {
       // MongoDB does not show its transactions, and PostgreSQL does not show transactions with a savepoint.
       const hint = store.record ? '; an open transaction may be in the way' : '';
       throw new Error(`${described(name)} was not taken (${reasonOf(cause)})${hint}`);
@@ -119,11 +139,17 @@ async function breakPeriods(
   return { hasTaken, isBlocked: transactions.length > 0 };
 }
 
-async function abandonedPeriods({ survey, messages }: Tools, name: string): Promise<LockStatus[]> {
+async function abandonedPeriods(
+  { survey, messages }: Tools,
+  name: string,
+  taken: readonly Taken[],
+): Promise<LockStatus[]> {
   messages.progress('looking for running periods; --once PERIOD saves this time');
   const { periods } = await survey.periods(name, undefined);
   messages.progress();
-  const successors = (await survey.lock(name)).holders.filter((each) => !isBroken(each));
+  const successors = (await survey.lock(name)).holders.filter(
+    (each) => !isBroken(each) && !taken.some(({ replacement }) => hasToken(each, replacement)),
+  );
   return periods.filter((period) => !successors.some((each) => mayBeRunnerOf(each, period)));
 }
 
@@ -132,15 +158,17 @@ async function take(
   { inspector }: Tools,
   name: string,
   holders: readonly Holder[],
-): Promise<Holder[]> {
-  const taken: Holder[] = [];
+  isForced: boolean,
+): Promise<Taken[]> {
+  const taken: Taken[] = [];
   for (const holder of holders) {
-    const replacement = replacementTokenOf(holder);
+    const replacement = replacementFor(holder, isForced);
     // The client may have sent the request twice, so a refusal does not show that nothing has changed.
     const replace = async () =>
       (await inspector.replace(name, holder, replacement)) ||
-      (await inspector.read(name)).holders.some(({ token }) => token === replacement);
-    if (isBroken(holder) || (await within(answerTime, 'no answer', replace()))) taken.push(holder);
+      (await inspector.read(name)).holders.some((each) => hasToken(each, replacement));
+    if (replacement === holder.token || (await within(answerTime, 'no answer', replace())))
+      taken.push({ ...holder, replacement });
   }
   return taken;
 }
@@ -149,21 +177,21 @@ async function take(
 async function conclude(
   { store, survey, messages }: Tools,
   name: string,
-  taken: readonly Holder[],
+  taken: readonly Taken[],
   isForced: boolean,
 ): Promise<void> {
   if (taken.length === 0) return;
   // A quorum's release fails if it cannot tell whether the token had a majority, although it has removed the votes.
   const failures = new Map<string, unknown>();
-  for (const token of new Set(isForced ? taken.map(replacementTokenOf) : [])) {
+  for (const token of new Set(isForced ? taken.map(({ replacement }) => replacement) : [])) {
     const released = within(answerTime, 'no answer', store.release(name, token));
     await released.catch((error) => failures.set(token, error));
   }
   // Read again, since a renewal may have come between the first reading and the break.
   const { holders } = await survey.lock(name);
   for (const holder of taken) {
-    const left = holders.find(({ token }) => token === replacementTokenOf(holder));
-    if (left && failures.has(left.token)) throw failures.get(left.token);
+    const left = holders.find((each) => hasToken(each, holder.replacement));
+    if (left && failures.has(holder.replacement)) throw failures.get(holder.replacement);
     const done = isBroken(holder)
       ? `${described(name)} was broken before`
       : `took ${described(name)} from ${holder.owner ?? 'an unknown holder'}`;
@@ -176,9 +204,18 @@ function described(name: string): string {
   return period === undefined ? shown(lock) : `the period ${shown(period)}`;
 }
 
-function replacementTokenOf(holder: Holder): string {
-  if (isBroken(holder)) return holder.token;
-  return holder.isShared ? `${brokenToken}-${hashOf(holder).slice(0, 16)}` : brokenToken;
+/**
+ * The bare `brokenToken` is never released, since a late release would free a later break. So a forced break gives the
+ * lock a token of its own, even if it was broken before. The holders of a shared lock need different tokens anyway.
+ */
+function replacementFor(holder: Holder, isForced: boolean): string {
+  if (isBroken(holder) && holder.token !== brokenToken) return holder.token;
+  if (holder.isShared) return `${brokenToken}-${hashOf(holder).slice(0, 16)}`;
+  return isForced ? `${brokenToken}-${randomBytes(8).toString('hex')}` : brokenToken;
+}
+
+function hasToken(holder: Holder, token: string): boolean {
+  return hashOf(holder) === hashOf({ token });
 }
 
 function outlookOf(left: Holder | undefined): string {

@@ -67,6 +67,7 @@ const lockValues = [
   /^[0-9a-f]{32}$/, // a token of Dlock or redlock
   /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/, // a token of redis-semaphore
   /^>(shared|[0-9a-f]{12,40})$/, // a shared lock, or a reservation
+  new RegExp(`^${brokenToken}(-[0-9a-f]{16})?$`),
 ];
 
 /**
@@ -74,7 +75,7 @@ const lockValues = [
  * look like a token, unless its name is reserved for Dlock.
  */
 export function canBeLock(name: string, value: string, expires: boolean): boolean {
-  const isToken = value === brokenToken || lockValues.some((pattern) => pattern.test(value));
+  const isToken = lockValues.some((pattern) => pattern.test(value));
   return expires && (isToken || isPeriodLock(name));
 }
 
@@ -105,7 +106,7 @@ export function holderOf(stored: StoredHolder): Holder {
 }
 
 /** Returns the SHA-256 of a holder's token. It identifies the holder across stores, since MySQL keeps only the hash. */
-export function hashOf({ token }: Holder): string {
+export function hashOf({ token }: Pick<Holder, 'token'>): string {
   return token.length === 64 ? token : sha256(token);
 }
 

@@ -100,7 +100,7 @@ test('--break --force frees the lock although Sentinel repeats its request', asy
   await using scene = await startScene();
   await using sentinel = await sentinelFor(scene.port);
   await acquire(scene.direct, 'import', { ttl: '1h', renew: false });
-  const lost = scene.proxy.dropReply((words) => words.includes('broken'));
+  const lost = scene.proxy.dropReply((words) => words.some((word) => word.startsWith('broken')));
   const { exitCode, stderr } = await dlock(['--break', '--force', 'import'], {
     store: sentinel.url,
   });
