@@ -37,6 +37,12 @@ const shareOfTimeout = 0.75;
 const abandonedAfter = (timeout: number) => timeout + 1_500;
 
 /**
+ * A client keeps each abandoned request in memory. If it has ended no request while this many were abandoned, its server
+ * is frozen. From then on, it gets only one further request in each `abandonedAfter`.
+ */
+const mostAbandoned = 100;
+
+/**
  * How many attempts in a row may pass a background release. After an outage, each attempt that has failed needs such a
  * release. If these all went first, new attempts would fail for as long again.
  */
@@ -68,6 +74,10 @@ class Admission {
   /** Whether the last request ended with an answer. This tells an overload from an outage. */
   #isAnswering = true;
   #answeredAt: Moment = -Infinity;
+  /** How many requests were abandoned since the client has ended one. */
+  #abandoned = 0;
+  /** When the last request was abandoned, by the monotonic clock. */
+  #abandonedAt = -Infinity;
 
   constructor(store: LockStore) {
     this.#store = store;
@@ -77,12 +87,15 @@ class Admission {
     if (!this.#hasRoom) this.#forgetAbandoned(caller.timeout);
     this.#sendNext();
     if (this.#hasRoom) return this.#send(send);
+    const line = this.#lines[kind];
+    // Behind a frozen server, nothing else removes the callers that have given up.
+    while (line.first?.caller.isWaiting() === false) line.shift()?.reject(withdrawn);
     this.#awaitedUntil = Math.max(this.#awaitedUntil, caller.start + caller.timeout);
     this.#recheckSoon();
     const context = new Context('dlock.Admission');
     return new Promise((resolve, reject) => {
       const sendLater = () => resolve(context.runInAsyncScope(() => this.#send(send)));
-      this.#lines[kind].push({ caller, send: sendLater, reject });
+      line.push({ caller, send: sendLater, reject });
     });
   }
 
@@ -110,6 +123,11 @@ class Admission {
   }
 
   #ended(sentAt: number, isAnswered: boolean): void {
+    this.#abandoned = 0;
+    this.#makeRoom(sentAt, isAnswered);
+  }
+
+  #makeRoom(sentAt: number, isAnswered: boolean): void {
     const index = this.#inFlight.indexOf(sentAt);
     if (index === 0) this.#inFlight.shift();
     else if (index > 0) this.#inFlight.splice(index, 1);
@@ -120,7 +138,12 @@ class Admission {
 
   #forgetAbandoned(timeout: number): void {
     const oldest = clock.monotonic() - abandonedAfter(timeout);
-    while ((this.#inFlight[0] ?? Infinity) < oldest) this.#ended(Number(this.#inFlight[0]), false);
+    while ((this.#inFlight[0] ?? Infinity) < oldest) {
+      if (this.#abandoned >= mostAbandoned && this.#abandonedAt >= oldest) return;
+      this.#abandoned += 1;
+      this.#abandonedAt = clock.monotonic();
+      this.#makeRoom(Number(this.#inFlight[0]), false);
+    }
   }
 
   #recheckSoon(): void {

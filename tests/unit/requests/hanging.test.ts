@@ -1,6 +1,6 @@
 /** A request that hangs in the client keeps little memory, and no more as time passes. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { acquire, type LockStore, tryAcquire } from '../../../src/index.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';
 import { collectGarbage } from '../../support/gc.js';
@@ -61,4 +61,51 @@ test('the releases for an attempt that hangs leave nothing behind', async () => 
   // These are more than 10,000 pauses. A listener for each would take several megabytes.
   const growth = (await heapAfter(50_000)) - before;
   assert.ok(growth < 1_000_000, `the heap has grown by ${growth} bytes`);
+});
+
+describe('beside a frozen server', () => {
+  /** Tries 100 locks a second for a minute, on a client that answers only after `thaw`. */
+  async function freeze() {
+    const pending: (() => void)[] = [];
+    const client = { isFrozen: true, requests: 0, thaw: () => pending.map((answer) => answer()) };
+    const answering =
+      <T>(answer: T) =>
+      async () => {
+        client.requests += 1;
+        if (client.isFrozen) await new Promise<void>((resolve) => pending.push(resolve));
+        return answer;
+      };
+    const methods = { acquire: answering({ granted: true } as const), release: answering(true) };
+    const store = storeWith({ ...methods, ttl: 30_000, maxAttemptsInFlight: 100 });
+    const signals: WeakRef<AbortSignal>[] = [];
+    for (let order = 0; order < 6_000; order++) {
+      const { signal } = new AbortController();
+      signals.push(new WeakRef(signal));
+      tryAcquire(store, `order ${order}`, { signal }).catch(() => {});
+      await clock.advance(10);
+    }
+    client.isFrozen = false;
+    return { client, store, signals };
+  }
+
+  test('the client gets few requests, the calls that have failed are forgotten, and a thaw ends the limit', async () => {
+    const { client, store, signals } = await freeze();
+    assert.ok(client.requests < 220, `${client.requests}`);
+    await settled();
+    collectGarbage();
+    const kept = signals.filter((signal) => signal.deref()).length;
+    assert.ok(kept < 1_000, `${kept}`);
+    client.thaw();
+    await using lease = await clock.passing(tryAcquire(store, 'import'));
+    assert.ok(lease);
+  });
+
+  test('the store recovers within seconds, even if the client never ends the old requests', async () => {
+    const { store } = await freeze();
+    await clock.advance(7_000);
+    for (const name of 'abc') {
+      await using lease = await clock.passing(tryAcquire(store, name));
+      assert.ok(lease);
+    }
+  });
 });
