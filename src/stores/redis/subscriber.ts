@@ -6,7 +6,7 @@
  * process that watches the lock.
  */
 import { clock } from '../../base/time/clock.js';
-import { within } from '../../base/time/time-limit.js';
+import { TimeLimit, within } from '../../base/time/time-limit.js';
 import { type Wake, Watchers } from '../shared/watchers.js';
 
 /** A connection for subscriptions only, usually a duplicate of the store's client. It is created unconnected. */
@@ -105,9 +105,9 @@ export class RedisSubscriber {
       this.#silent = connection;
       for (const channel of this.#subscriptions.keys()) this.#watchers.wake(channel);
     };
-    const timer = clock.setTimer(onOverdue, probeInterval, 'idle');
+    const limit = new TimeLimit(probeInterval, onOverdue, 'idle');
     const onAnswer = () => {
-      clock.clearTimer(timer);
+      limit.end();
       if (connection === this.#silent) this.#silent = undefined;
     };
     // Leaving a channel that was never subscribed changes nothing, and needs no further permission.

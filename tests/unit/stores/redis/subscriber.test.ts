@@ -1,7 +1,7 @@
 /** How a RedisSubscriber replaces its connection, without a server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { useClock } from '../../../../src/base/time/clock.js';
+import { oneLoopIteration, useClock } from '../../../../src/base/time/clock.js';
 import {
   RedisSubscriber,
   type SubscriberConnection,
@@ -191,9 +191,10 @@ test('while a probe is overdue, the store does not count on its wake-ups, and as
   subscriber.probe();
   assert.equal(answers.length, 1, 'one probe a second');
   wakes = 0;
-  await clock.advance(999);
+  // After a blocked event loop, the timer fires before an answer that has arrived is read.
+  await clock.advance(1_000);
   assert.deepEqual([subscriber.isListening('a'), wakes], [true, 0]);
-  await clock.advance(1);
+  await clock.advance(oneLoopIteration);
   assert.deepEqual([subscriber.isListening('a'), wakes], [false, 1]);
   answers[0]?.();
   await settled();
