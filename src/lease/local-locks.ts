@@ -10,6 +10,8 @@ export interface LocalLease {
   readonly isExclusive: boolean;
   /** When the lease expires, unless it is renewed. */
   readonly deadline: Moment;
+  /** Finds out soon, by a renewal, whether the store still has the lock. */
+  doubt(): void;
 }
 
 /**
@@ -45,6 +47,7 @@ export class LocalLock {
   readonly #locks: Locks;
   readonly #name: string;
   readonly #hints: ConnectionHints | undefined;
+  readonly #stopListening: (() => void) | undefined;
   /** The leases that this process holds: at most one, unless the lock is shared. */
   readonly leases: LocalLease[] = [];
   queue: Successors | undefined;
@@ -65,6 +68,9 @@ export class LocalLock {
     this.#name = name;
     this.#hints = hints;
     hints?.countLocks(1);
+    this.#stopListening = hints?.onBreak?.(() => {
+      for (const lease of this.leases) lease.doubt();
+    });
   }
 
   /** Removes the lease, and tells the waiting callers. Does nothing if the lease was removed before. */
@@ -85,5 +91,6 @@ export class LocalLock {
     if (this.queue || this.leases.length > 0 || this.#locks[this.#name] !== this) return;
     delete this.#locks[this.#name];
     this.#hints?.countLocks(-1, cause);
+    this.#stopListening?.();
   }
 }

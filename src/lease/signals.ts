@@ -1,4 +1,4 @@
-/** The abort signals that callers get. As long as a caller refers to the signal of a lease, the lease is renewed. */
+/** The abort signals that callers get. As long as a caller refers to the signal of a lease, it is not forgotten. */
 import { getEventListeners } from 'node:events';
 
 const owners = new WeakMap<AbortSignal, object>();

@@ -36,7 +36,7 @@ for (const [name, find] of Object.entries(runtimes)) {
     }
   });
 
-  test(`a lease that the program drops is no longer renewed on ${name}, with a warning`, async () => {
+  test(`a lease that the program drops keeps its lock on ${name}, with a warning`, async () => {
     const printed = await consumer.runConsumer('dropped.mjs', { runtime: await find() });
     assert.equal(printed, 'DLOCK_LEASE_FORGOTTEN');
   });

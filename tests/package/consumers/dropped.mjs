@@ -1,7 +1,7 @@
 /** Takes a lease and drops it without a release; prints the warning that this causes. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { tryAcquire } from 'dlock-js';
+import { subscribe, tryAcquire } from 'dlock-js';
 import { MemoryStore } from 'dlock-js/memory';
 
 // If a busy machine paused this process for the ttl, the lease would expire without a warning.
@@ -20,4 +20,7 @@ while (warnings.length === 0) {
   await sleep(20);
 }
 console.log(warnings.join(' '));
-while (!(await tryAcquire(store, 'import'))) await sleep(20);
+let renewals = 0;
+subscribe('renewed', () => renewals++);
+while (renewals < 2) await sleep(20);
+assert.equal(await tryAcquire(store, 'import'), null);

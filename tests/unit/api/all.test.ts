@@ -553,9 +553,9 @@ describe('Leases that the program drops', () => {
     return [...new Set(requested('extend'))].sort();
   }
 
-  test('are no longer renewed, with a warning', async () => {
+  test('are still renewed, with a warning', async () => {
     await take((leases) => leases.signal.aborted);
-    assert.deepEqual(await extendedOnceCollected(), []);
+    assert.deepEqual(await extendedOnceCollected(), ['extend a', 'extend b']);
     assert.deepEqual(
       warnings.map(({ code }) => code),
       ['DLOCK_LEASE_FORGOTTEN', 'DLOCK_LEASE_FORGOTTEN'],

@@ -1,4 +1,4 @@
-/** What happens to a lease that the program drops without releasing it: its signal can keep it in use. */
+/** What happens to a lease that the program drops without releasing it: it is renewed, and causes a warning. */
 
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
@@ -52,16 +52,15 @@ async function renewalsOnceCollected(): Promise<number> {
 }
 
 function assertForgotten(renewals: number): void {
-  assert.equal(renewals, 0);
+  assert.ok(renewals >= 9);
   assert.deepEqual(
     warnings.map(({ code }) => code),
     ['DLOCK_LEASE_FORGOTTEN'],
   );
-  assert.match(warnings[0]?.message ?? '', /"import"/);
-  assert.equal(clock.timers.size, 0);
+  assert.match(warnings[0]?.message ?? '', /"import".* keeps the lock until it exits/);
 }
 
-describe('a lease is no longer renewed, with a warning', () => {
+describe('a lease is still renewed, with a warning', () => {
   test('if the program keeps nothing of it', async () => {
     await take(() => {});
     assertForgotten(await renewalsOnceCollected());
@@ -94,6 +93,14 @@ describe('a lease is no longer renewed, with a warning', () => {
   test('if the program has read its signal, and dropped that as well', async () => {
     await take((lease) => lease.signal.aborted);
     assertForgotten(await renewalsOnceCollected());
+  });
+
+  test('if the program keeps only a derived signal, which still reports the loss', async () => {
+    const derived = await take(({ signal }) => AbortSignal.any([signal]));
+    assertForgotten(await renewalsOnceCollected());
+    store.answers.extend = [false];
+    await clock.advance(10_000);
+    assert.equal(derived.aborted, true);
   });
 
   test('if the program has removed the only listener of its signal', async () => {
@@ -182,7 +189,7 @@ describe('the listeners of a signal can be garbage-collected after the lease has
   });
 });
 
-describe('a lease is still renewed, and its loss reported', () => {
+describe('a lease causes no warning, and its loss is reported', () => {
   /** Asserts that the lease is still renewed, and that `heard` is true once the store reports its loss. */
   async function assertKept(heard: () => boolean): Promise<void> {
     assert.ok((await renewalsOnceCollected()) >= 9);
