@@ -1,6 +1,7 @@
 /** A store while it is being checked. */
 import { onAbort } from '../base/abort.js';
 import { defaults } from '../base/arguments/defaults.js';
+import { trialName } from '../base/arguments/names.js';
 import { refusedLoginFirst } from '../base/errors/connection-errors.js';
 import { type Operation, reasonOf, StoreError } from '../base/errors/errors.js';
 import { withoutSecrets } from '../base/errors/hidden-secrets.js';
@@ -8,9 +9,6 @@ import { TimeLimit, within } from '../base/time/time-limit.js';
 import { noAnswer } from '../requests/store-errors.js';
 import type { LockStore } from '../store.js';
 import { type Duplicate, type ServerAccess, serverOf } from '../stores/shared/server-access.js';
-
-/** The name of each trial lock begins with this. */
-export const trialName = 'dlock-check';
 
 export function outage(error: unknown, operation: Operation = 'acquire'): StoreError {
   const cause = withoutSecrets(error);

@@ -15,6 +15,11 @@ export interface OpenStoreOptions extends WithDurations<KeyedStoreOptions> {
    * Default: 10.
    */
   maxConnections?: number | undefined;
+  /**
+   * Whether to take locks on a Redis that evicts keys when its memory is full. A lock can then get two holders. The
+   * URL can say so instead, as in `redis://host?allowEviction=true`. Other stores ignore it. Default: false.
+   */
+  allowEviction?: boolean | undefined;
 }
 
 /**

@@ -30,7 +30,7 @@ export async function openIoredis(
   { name, sentinels }: SentinelGroup,
   options: { timeout?: number } = {},
 ): Promise<ConnectedStore> {
-  const client = new Redis({ name, sentinels: [...sentinels] });
+  const client = new Redis({ name, sentinels: [...sentinels], failoverDetector: true });
   client.on('error', ignore);
   return { store: new IoredisStore(client, options), close: async () => client.disconnect() };
 }

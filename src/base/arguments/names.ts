@@ -7,6 +7,9 @@ import { shown } from '../errors/shown.js';
  */
 const ofPeriod = '\0\0';
 
+/** The name of each lock that `checkStore` tries begins with this. */
+export const trialName = 'dlock-check';
+
 /** The longest name, in characters. A name of 50 MB is surely a mistake, and would keep a server busy for seconds. */
 const longest = 1_000_000;
 

@@ -75,21 +75,18 @@ function readNodeRedis({ client: given, prefix }: Server, timeout: number): Clie
 function readIoredis({ client: given, prefix }: Server, timeout: number): ClientReading {
   const client = Object(given);
   if (client.isCluster) return { reachesOneServer: true, findings: [] };
-  const { sentinels, failoverDetector, socketTimeout, retryStrategy } = client.options;
+  const { sentinels, socketTimeout, retryStrategy } = client.options;
   return {
     reachesOneServer: Boolean(sentinels),
     duplicate() {
       const changes = { enableOfflineQueue: true, retryStrategy: null };
       const copy = client.duplicate(changes).on('error', () => {});
       const close = () => copy.disconnect();
-      return Object.assign(new IoredisStore(copy, { prefix, timeout }), { close });
+      return Object.assign(new IoredisStore(copy, { prefix, timeout }), {
+        close,
+      });
     },
     findings: where(
-      [
-        sentinels && !failoverDetector,
-        'failover-unnoticed',
-        'After a planned failover, ioredis can stay with the old master for about ten seconds, in which a lock can get two holders. Create the client with failoverDetector: true.',
-      ],
       [
         !socketTimeout,
         'client-setting',

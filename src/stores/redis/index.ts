@@ -8,15 +8,11 @@
  */
 import type { WithDurations } from '../../base/arguments/duration.js';
 import { checkClient, libraryOf } from '../shared/clients.js';
-import type { KeyedStoreOptions } from '../shared/options.js';
 import { accessByFunction, type RedisCommand } from './command-function.js';
-import { RedisLocks } from './locks.js';
+import { RedisLocks, type RedisStoreOptions } from './locks.js';
 import { accessToNodeRedis, type RedisClient } from './node-redis.js';
 
-export type { RedisClient, RedisCommand };
-
-/** `prefix` must not begin with NUL. */
-export interface RedisStoreOptions extends KeyedStoreOptions {}
+export type { RedisClient, RedisCommand, RedisStoreOptions };
 
 /**
  * Locks shared by all processes that use the same Redis database. Needs Redis 5 or later.

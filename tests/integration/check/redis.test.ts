@@ -135,7 +135,7 @@ describe('the server', { concurrency: 4 }, () => {
     const url = server.url.replace('//', '//dlock:secret@');
     const [basic = [], waking = []] = await documentedRights();
     const grant = (rights: string) => ask(server.port, `ACL ${rights}`);
-    await grant(basic.join(' '));
+    await grant(`${basic.join(' ')} -info`);
     await assertFinds(url, { 'settings-unread': /\+info/, polling: /not woken/ });
     await grant(`${waking.join(' ')} +info`);
     await assertFinds(url, {});
@@ -207,8 +207,6 @@ describe('the client', { concurrency: 4 }, () => {
   test('uses Sentinel', async () => {
     await using sentinel = await startSentinel(`sentinel monitor main 127.0.0.1 ${sound.port} 1`);
     const options = { name: 'main', sentinels: [{ host: '127.0.0.1', port: sentinel.port }] };
-    await using careless = ioredis(options);
-    await assertFinds(careless, { 'failover-unnoticed': /failoverDetector/ });
     await using careful = ioredis({ ...options, failoverDetector: true });
     await assertFinds(careful, {});
     await assertFinds(`redis+sentinel://127.0.0.1:${sentinel.port}/main`, {});

@@ -258,3 +258,10 @@ describe('ioredis: waking waiting processes', () => {
     );
   });
 });
+
+test('a client of Sentinel is refused unless it follows a planned failover', () => {
+  const options = { name: 'main', sentinels: [{ host: '127.0.0.1', port: 1 }], lazyConnect: true };
+  const storeWith = (more: object) => new IoredisStore(new Redis({ ...options, ...more }));
+  assert.throws(() => storeWith({}), /^RangeError: .*two holders: .*failoverDetector: true$/);
+  assert.ok(storeWith({ failoverDetector: true }));
+});

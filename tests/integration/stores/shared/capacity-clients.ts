@@ -221,7 +221,7 @@ export const clientsOf = {
       ),
     ),
     ...each(allIoredis, 'by default', 0, ({ Redis }, { host, port }) =>
-      overIoredis(new Redis({ name: 'main', sentinels: [{ host, port }] })),
+      overIoredis(new Redis({ name: 'main', sentinels: [{ host, port }], failoverDetector: true })),
     ),
   ],
   postgres: [

@@ -132,7 +132,14 @@ export const sentinel: Clients = {
     ),
   ),
   ...each(allIoredis, ({ Redis }, url) =>
-    overIoredis(new Redis({ name: 'main', sentinels: [addressOf(url)], ...loginOf(url) })),
+    overIoredis(
+      new Redis({
+        name: 'main',
+        sentinels: [addressOf(url)],
+        failoverDetector: true,
+        ...loginOf(url),
+      }),
+    ),
   ),
   openStore: ({ href }) => opened(`${href.replace('redis:', 'redis+sentinel:')}/main`),
 };

@@ -1,0 +1,146 @@
+/** A Redis that may evict held locks is refused, unless the user allows that. */
+import assert from 'node:assert/strict';
+import { after, describe, test } from 'node:test';
+import { acquire, type LockStore, once, tryAcquire } from 'dlock-js';
+import { checkStore } from 'dlock-js/check';
+import { openStore } from 'dlock-js/open';
+import { RedisStore } from 'dlock-js/redis';
+import { createClient } from 'redis';
+import { eventually, isFree } from '../../../../src/testing/fixture.js';
+import { clients, connected, type OpeningClient } from '../../../support/clients.js';
+import { assertLine, dlock, statusOf } from '../../../support/command.js';
+import { callsIn, scriptCallsIn } from '../../../support/commandstats.js';
+import { masterOf, startCluster } from '../../../support/servers/cluster.js';
+import { ask } from '../../../support/servers/ports.js';
+import { startRedis } from '../../../support/servers.js';
+
+const policy = ['--maxmemory-policy', 'volatile-lru'];
+const evicts = ['--maxmemory', '50mb', ...policy];
+const beginToEvict = (port: number) =>
+  ask(port, 'CONFIG SET maxmemory 50mb maxmemory-policy volatile-lru', 60_000);
+const refusal = {
+  code: 'ERR_DLOCK_STORE',
+  message: /maxmemory-policy volatile-lru.* to noeviction.*allowEviction: true.*allowEviction=true/,
+};
+const timeout = 60_000;
+/** After a failed attempt, closing a store waits for this long, since a request might still arrive. */
+const refusing = { timeout: 5_000 };
+
+const evicting = await startRedis(evicts);
+after(() => evicting.stop());
+
+async function assertRefused(store: LockStore, name: string): Promise<void> {
+  await assert.rejects(tryAcquire(store, name), refusal);
+  await assert.rejects(acquire(store, name), refusal);
+  await assert.rejects(tryAcquire(store, name, { limit: 2 }), refusal);
+  await assert.rejects(once(store, name, 'today', assert.fail as () => void), refusal);
+}
+
+const { 'memcache-client': _, ...toRedis } = clients;
+for (const [name, open] of Object.entries(toRedis)) {
+  test(`${name}: each kind of attempt is refused and takes no lock, unless eviction is allowed`, async () => {
+    await using client = await connected<OpeningClient>(open(evicting.url));
+    await assertRefused(client.createStore({ timeout }), name);
+    assert.ok(await isFree(client.createStore({ timeout, allowEviction: true }), name));
+    const invalid = { allowEviction: 'false' as never };
+    assert.throws(() => client.createStore(invalid), /allowEviction .* be a boolean/);
+  });
+}
+
+test('a command function is refused, too', async () => {
+  await using opened = await connected(clients['node-redis 6'](evicting.url));
+  const send = (command: string, args: string[]) => opened.client.sendCommand([command, ...args]);
+  await assertRefused(new RedisStore(send, { timeout }), 'function');
+});
+
+test('openStore takes allowEviction as an option, and as a parameter of the URL', async () => {
+  const withValue = (value: string) => `${evicting.url}?allowEviction=${value}`;
+  for (const url of [evicting.url, withValue('false')]) {
+    await using store = await openStore(url, refusing);
+    await assertRefused(store, 'opened');
+  }
+  await using byOption = await openStore(evicting.url, { timeout, allowEviction: true });
+  await using byUrl = await openStore(withValue('true'), { timeout });
+  await using other = await openStore('memory:', { allowEviction: true });
+  for (const store of [byOption, byUrl, other]) assert.ok(await isFree(store, 'opened'));
+  await assert.rejects(openStore(withValue('yes')), /allowEviction .* one of true, false/);
+  await assert.rejects(openStore(evicting.url, { allowEviction: 1 as never }), TypeError);
+});
+
+describe('a server passes', () => {
+  test('if it has no limit on its memory', async () => {
+    await using server = await startRedis(policy);
+    await using store = await openStore(server.url, { timeout });
+    assert.ok(await isFree(store, 'import'));
+  });
+
+  test('if it hides its policy', async () => {
+    await using server = await startRedis(evicts);
+    await ask(server.port, 'ACL SETUSER default -info', timeout);
+    await using store = await openStore(server.url, { timeout });
+    assert.ok(await isFree(store, 'import'));
+  });
+});
+
+test('the policy costs no request, is no longer read for each new name, and is read again later', async () => {
+  await using server = await startRedis();
+  const client = await createClient({ url: server.url }).connect();
+  await using _client = { [Symbol.asyncDispose]: async () => client.destroy() };
+  const store = new RedisStore(client, { timeout });
+  for (let order = 0; order < 1_000; order++) await store.acquire(`order ${order}`, 'a', 60_000);
+  const stats = await client.info('commandstats');
+  assert.equal(scriptCallsIn(stats), 1_000);
+  assert.ok(callsIn(stats, 'info') < 300, stats);
+  await beginToEvict(server.port);
+  const isRefused = () => isFree(store, 'import').then(() => false, Boolean);
+  await eventually('the store notices the new policy', isRefused, timeout);
+  await assertRefused(store, 'order 0');
+});
+
+test('a period whose work is done is recorded, although the store has begun to refuse the server', async () => {
+  await using server = await startRedis();
+  await using store = await openStore(server.url, refusing);
+  await once(store, 'import', 'today', async () => {
+    await beginToEvict(server.port);
+    await assertRefused(store, 'export');
+  });
+  assert.equal((await statusOf(['import'], { store: server.url })).periods[0].state, 'done');
+});
+
+test('in a cluster, exactly the locks of the master that evicts are refused', async () => {
+  await using cluster = await startCluster();
+  const master = await masterOf(cluster.nodes, 'dlock:import');
+  await beginToEvict(master.port);
+  await using store = await openStore(cluster.url.replace('redis', 'redis+cluster'), refusing);
+  for (const name of [...'abcdefghijkl', 'import']) {
+    if ((await masterOf(cluster.nodes, `dlock:${name}`)) !== master)
+      assert.ok(await isFree(store, name));
+    else await assert.rejects(tryAcquire(store, name), refusal);
+  }
+});
+
+test('a quorum names the policy if too few members are left, and its check names it once for each', async () => {
+  await using second = await startRedis(evicts);
+  await using sound = await startRedis();
+  await using store = await openStore([evicting.url, second.url, sound.url].join(), refusing);
+  await assert.rejects(tryAcquire(store, 'quorum'), refusal);
+  const { findings } = await checkStore(store);
+  const named = findings.filter(({ message }) => message.includes('volatile-lru'));
+  assert.deepEqual(
+    named.map(({ code }) => code),
+    ['eviction', 'eviction'],
+  );
+});
+
+test('the command refuses the server even with --wait, but --status and --break work', async () => {
+  const how = { store: evicting.url };
+  const run = await dlock(['--wait', 'forever', 'command', '--', 'echo', 'ran'], how);
+  assert.deepEqual([run.exitCode, run.stdout], [69, '']);
+  assertLine(run, refusal.message);
+  await using store = await openStore(evicting.url, { timeout, allowEviction: true });
+  await acquire(store, 'command', { ttl: '5m', renew: false });
+  assert.equal((await statusOf(['command'], how)).locks[0].holders.length, 1);
+  assert.equal((await dlock(['--break', '--force', 'command'], how)).exitCode, 0);
+  const allowed = { store: `${evicting.url}?allowEviction=true` };
+  assert.equal((await dlock(['command', '--', 'echo', 'ran'], allowed)).stdout, 'ran\n');
+});
