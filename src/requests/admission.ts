@@ -39,8 +39,10 @@ const abandonedAfter = (timeout: number) => timeout + 1_500;
 /**
  * A client keeps each abandoned request in memory. If it has ended no request while this many were abandoned, its server
  * is frozen. From then on, it gets only one further request in each `abandonedAfter`.
+ *
+ * A cluster gets many more. If one node is frozen, its requests may far outnumber those that the others would answer.
  */
-const mostAbandoned = 100;
+const mostAbandoned = (store: LockStore) => (store.dlockIsSharded === true ? 10_000 : 100);
 
 /**
  * How many attempts in a row may pass a background release. After an outage, each attempt that has failed needs such a
@@ -139,7 +141,8 @@ class Admission {
   #forgetAbandoned(timeout: number): void {
     const oldest = clock.monotonic() - abandonedAfter(timeout);
     while ((this.#inFlight[0] ?? Infinity) < oldest) {
-      if (this.#abandoned >= mostAbandoned && this.#abandonedAt >= oldest) return;
+      const isFrozen = this.#abandoned >= mostAbandoned(this.#store);
+      if (isFrozen && this.#abandonedAt >= oldest) return;
       this.#abandoned += 1;
       this.#abandonedAt = clock.monotonic();
       this.#makeRoom(Number(this.#inFlight[0]), false);

@@ -65,7 +65,7 @@ test('the releases for an attempt that hangs leave nothing behind', async () => 
 
 describe('beside a frozen server', () => {
   /** Tries 100 locks a second for a minute, on a client that answers only after `thaw`. */
-  async function freeze() {
+  async function freeze(dlockIsSharded = false) {
     const pending: (() => void)[] = [];
     const client = { isFrozen: true, requests: 0, thaw: () => pending.map((answer) => answer()) };
     const answering =
@@ -76,7 +76,7 @@ describe('beside a frozen server', () => {
         return answer;
       };
     const methods = { acquire: answering({ granted: true } as const), release: answering(true) };
-    const store = storeWith({ ...methods, ttl: 30_000, maxAttemptsInFlight: 100 });
+    const store = storeWith({ ...methods, ttl: 30_000, maxAttemptsInFlight: 100, dlockIsSharded });
     const signals: WeakRef<AbortSignal>[] = [];
     for (let order = 0; order < 6_000; order++) {
       const { signal } = new AbortController();
@@ -98,6 +98,11 @@ describe('beside a frozen server', () => {
     client.thaw();
     await using lease = await clock.passing(tryAcquire(store, 'import'));
     assert.ok(lease);
+  });
+
+  test('a cluster keeps getting requests, since another node may answer', async () => {
+    const { client } = await freeze(true);
+    assert.ok(client.requests > 800, `${client.requests}`);
   });
 
   test('the store recovers within seconds, even if the client never ends the old requests', async () => {
