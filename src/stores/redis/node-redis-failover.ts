@@ -39,7 +39,7 @@ interface Pool extends EventEmitter, Pick<Client, 'options'> {
   execute(use: (client: Client) => Promise<unknown>): Promise<unknown>;
 }
 
-/** Emits `ready` when the stores of the client have a new connection. */
+/** Emits `ready` when the stores of the client have a new connection, and `lost` when that one breaks. */
 class Failover extends EventEmitter {
   readonly #client: Client | Pool;
   #substitute: Client | undefined;
@@ -76,6 +76,7 @@ class Failover extends EventEmitter {
     if (!client.isOpen) return close(duplicate);
     this.#closeSubstitute();
     this.#substitute = duplicate;
+    duplicate.once('error', () => this.emit('lost'));
     client.on('ready', this.#closeSubstitute).on('end', this.#closeSubstitute);
     this.emit('ready');
   }

@@ -40,6 +40,9 @@ export const onConnectionLost = listenerFor([errorMonitor, 'node-error'], (error
   return ['read', 'write'].includes(syscall) || /^Socket (closed|timeout)/.test(message);
 });
 
+/** The `Failover` of a node-redis client has opened or lost the duplicate that the stores use. */
+export const onSubstituteChanged = listenerFor(['ready', 'lost']);
+
 /** A sentinel of node-redis has lost its master, or has connected to another one. */
 export const onMasterLost = listenerFor(['client-error', 'topology-change'], (event) =>
   /^MASTER/.test(Object(event).type),

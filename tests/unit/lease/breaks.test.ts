@@ -26,8 +26,30 @@ test('a lease is renewed at once, but not again until the server has answered', 
   }
   breaks.answered();
   breaks.report();
-  await clock.advance(200);
+  await clock.advance(2_500);
   assert.equal(store.count('extend'), 2);
+});
+
+test('one node that keeps hanging up causes few renewals, although the others answer', async () => {
+  await using _lease = await acquire(store, 'import', { ttl: '1h' });
+  for (let count = 0; count < 250; count++) {
+    breaks.answered();
+    breaks.report();
+    await clock.advance(100);
+  }
+  assert.ok(store.count('extend') <= 10);
+});
+
+test('no further renewal follows while an offline client still has one in its queue', async () => {
+  const lease = await acquire(store, 'import', { ttl: '1h' });
+  const queued = deferred<boolean>();
+  store.answers.extend = [queued.promise, false];
+  breaks.report();
+  await clock.advance(60_000);
+  assert.deepEqual([lease.held, store.count('extend')], [true, 1]);
+  queued.resolve(false);
+  await clock.advance(200);
+  assert.equal(lease.held, false);
 });
 
 test('a lease with a long ttl keeps asking every few seconds until the server is back', async () => {
@@ -37,7 +59,7 @@ test('a lease with a long ttl keeps asking every few seconds until the server is
   await clock.advance(60_000);
   assert.ok(lease.held && store.count('extend') <= 25);
   store.answers.extend = [false];
-  await clock.advance(2_500);
+  await clock.advance(2_700);
   assert.equal(lease.held, false);
 });
 

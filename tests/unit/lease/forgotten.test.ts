@@ -57,7 +57,7 @@ function assertForgotten(renewals: number): void {
     warnings.map(({ code }) => code),
     ['DLOCK_LEASE_FORGOTTEN'],
   );
-  assert.match(warnings[0]?.message ?? '', /"import".* keeps the lock until it exits/);
+  assert.match(warnings[0]?.message ?? '', /"import".* the lock stays taken/);
 }
 
 describe('a lease is still renewed, with a warning', () => {

@@ -125,6 +125,17 @@ describe('the old master becomes a replica', { concurrency: 4 }, () => {
     });
   }
 
+  test('node-redis: a lease is renewed at once when the store moves to a master that lacks it', async () => {
+    await using pair = await startPair();
+    await using opened = await connected(clients['node-redis 6'](pair.url));
+    const store = opened.createStore({ timeout: 30_000, owner: false });
+    const lease = await acquire(store, 'held', { ttl: '1d' });
+    await pair.failOver();
+    await command(pair.port, 'DEL', 'dlock:held');
+    assert.ok(await isFree(store, 'import'));
+    await eventually('the lease is lost', () => !lease.held, 60_000);
+  });
+
   test('node-redis: if the server does not name the database, the client itself reconnects', async () => {
     await using pair = await startPair();
     await command(pair.oldPort, 'ACL', 'SETUSER', 'default', '-client');
