@@ -82,9 +82,7 @@ function readIoredis({ client: given, prefix }: Server, timeout: number): Client
       const changes = { enableOfflineQueue: true, retryStrategy: null };
       const copy = client.duplicate(changes).on('error', () => {});
       const close = () => copy.disconnect();
-      return Object.assign(new IoredisStore(copy, { prefix, timeout }), {
-        close,
-      });
+      return Object.assign(new IoredisStore(copy, { prefix, timeout }), { close });
     },
     findings: where(
       [

@@ -1,5 +1,6 @@
 /** Refuses a server that may evict held locks. The script of an attempt reads the policy, so this costs no request. */
 import { trialName } from '../../base/arguments/names.js';
+import { refusedSetUp } from '../../base/errors/errors.js';
 import { clock } from '../../base/time/clock.js';
 import { doneToken } from '../../base/token-format.js';
 
@@ -22,14 +23,14 @@ end`;
  */
 const enoughLocks = 256;
 
-/** From then on, an attempt reads the policy this often, in milliseconds. An operator or a failover may change it. */
-const recheckAfter = 10_000;
+/** For how many milliseconds that counts. An operator or a failover may change the policy. */
+const forgetAfter = 10_000;
 
 /** Decides which attempts read the policy, and reads their replies. */
 export class EvictionCheck {
-  /** The names of the locks whose servers have passed since the last refusal. */
+  /** The names of the locks whose servers have lately passed. */
   readonly #passed = new Set<string>();
-  #nextRecheck = -Infinity;
+  #forgetAt = -Infinity;
 
   /**
    * A record is never refused, since its work has been done. Nor is a lock of `checkStore`, which reports the policy
@@ -38,9 +39,11 @@ export class EvictionCheck {
   isDue(name: string, token: string): boolean {
     if (token === doneToken || name.startsWith(`${trialName}-`)) return false;
     const time = clock.monotonic();
-    if (time < this.#nextRecheck) return this.#passed.size < enoughLocks && !this.#passed.has(name);
-    this.#nextRecheck = time + recheckAfter;
-    return true;
+    if (time >= this.#forgetAt) {
+      this.#passed.clear();
+      this.#forgetAt = time + forgetAfter;
+    }
+    return this.#passed.size < enoughLocks && !this.#passed.has(name);
   }
 
   /** Returns the reply to an attempt that has read the policy, or throws if the script has refused the server. */
@@ -48,7 +51,7 @@ export class EvictionCheck {
     const [, policy] = /^evicts (\S+)$/.exec(`${reply}`) ?? [];
     if (policy) {
       this.#passed.clear();
-      throw new Error(
+      throw refusedSetUp(
         `Redis has maxmemory-policy ${policy}, so it evicts held locks when its memory is full, and a lock can get two holders. Set maxmemory-policy to noeviction, on this server or on a separate one for the locks. Or accept the risk: give the store the option allowEviction: true, or add allowEviction=true to the parameters of its URL`,
       );
     }

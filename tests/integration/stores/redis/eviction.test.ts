@@ -1,7 +1,7 @@
 /** A Redis that may evict held locks is refused, unless the user allows that. */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { acquire, type LockStore, once, tryAcquire } from 'dlock-js';
+import { acquire, type LockStore, once, settled, tryAcquire } from 'dlock-js';
 import { checkStore } from 'dlock-js/check';
 import { openStore } from 'dlock-js/open';
 import { RedisStore } from 'dlock-js/redis';
@@ -23,8 +23,6 @@ const refusal = {
   message: /maxmemory-policy volatile-lru.* to noeviction.*allowEviction: true.*allowEviction=true/,
 };
 const timeout = 60_000;
-/** After a failed attempt, closing a store waits for this long, since a request might still arrive. */
-const refusing = { timeout: 5_000 };
 
 const evicting = await startRedis(evicts);
 after(() => evicting.stop());
@@ -47,6 +45,12 @@ for (const [name, open] of Object.entries(toRedis)) {
   });
 }
 
+test('a refusal leaves no request in doubt, so it does not delay the end of the program', async () => {
+  await using store = await openStore(evicting.url, { timeout: '1h' });
+  await assert.rejects(tryAcquire(store, 'doubt'), refusal);
+  assert.equal(await settled(store, { wait: timeout }), true);
+});
+
 test('a command function is refused, too', async () => {
   await using opened = await connected(clients['node-redis 6'](evicting.url));
   const send = (command: string, args: string[]) => opened.client.sendCommand([command, ...args]);
@@ -56,7 +60,7 @@ test('a command function is refused, too', async () => {
 test('openStore takes allowEviction as an option, and as a parameter of the URL', async () => {
   const withValue = (value: string) => `${evicting.url}?allowEviction=${value}`;
   for (const url of [evicting.url, withValue('false')]) {
-    await using store = await openStore(url, refusing);
+    await using store = await openStore(url, { timeout });
     await assertRefused(store, 'opened');
   }
   await using byOption = await openStore(evicting.url, { timeout, allowEviction: true });
@@ -99,7 +103,7 @@ test('the policy costs no request, is no longer read for each new name, and is r
 
 test('a period whose work is done is recorded, although the store has begun to refuse the server', async () => {
   await using server = await startRedis();
-  await using store = await openStore(server.url, refusing);
+  await using store = await openStore(server.url, { timeout });
   await once(store, 'import', 'today', async () => {
     await beginToEvict(server.port);
     await assertRefused(store, 'export');
@@ -111,7 +115,7 @@ test('in a cluster, exactly the locks of the master that evicts are refused', as
   await using cluster = await startCluster();
   const master = await masterOf(cluster.nodes, 'dlock:import');
   await beginToEvict(master.port);
-  await using store = await openStore(cluster.url.replace('redis', 'redis+cluster'), refusing);
+  await using store = await openStore(cluster.url.replace('redis', 'redis+cluster'), { timeout });
   for (const name of [...'abcdefghijkl', 'import']) {
     if ((await masterOf(cluster.nodes, `dlock:${name}`)) !== master)
       assert.ok(await isFree(store, name));
@@ -122,7 +126,7 @@ test('in a cluster, exactly the locks of the master that evicts are refused', as
 test('a quorum names the policy if too few members are left, and its check names it once for each', async () => {
   await using second = await startRedis(evicts);
   await using sound = await startRedis();
-  await using store = await openStore([evicting.url, second.url, sound.url].join(), refusing);
+  await using store = await openStore([evicting.url, second.url, sound.url].join());
   await assert.rejects(tryAcquire(store, 'quorum'), refusal);
   const { findings } = await checkStore(store);
   const named = findings.filter(({ message }) => message.includes('volatile-lru'));
