@@ -9,52 +9,59 @@ const longestLabel = 200;
 const hour = 3_600_000;
 const day = 24 * hour;
 
+/** Finds a date that is no part of a longer word, number or time. */
+const dateLike = ({ source }: RegExp) =>
+  new RegExp(`(?<![a-z\\d])(${source})(?![a-z\\d]|[-/. ]\\d)`, 'i');
+
 /** The usual ways to write a unit of the calendar, each with a time that is somewhat longer than that unit. */
 const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
-  [/^20\d\d(\d{4}|\W\d\d?\W\d\d?)$|^\d\d?\W\d\d?\W20\d\d$/, 26 * hour], // 2026-11-24, 24.11.2026
-  [/^20\d\d\W?W\d\d?$/i, 8 * day], // 2026-W48
-  [/^20\d\d(\W\d\d?|0[1-9]|1[0-2])$/, 32 * day], // 2026-11
-  [/^20\d\d\W?Q[1-4]$|^\d\d?\W20\d\d$/i, 93 * day], // 2026-Q4, Q4-2026, 11/2026
-  [/^20\d\d(\W?H[12])?$/i, 367 * day], // 2026, 2026-H2
+  [dateLike(/20\d\d(\d{4}|([-/.]\d\d?){2})|(\d\d?[-/.]){2}20\d\d/), 26 * hour], // 2026-11-24
+  [dateLike(/20\d\d\W?W\d\d?/), 8 * day], // 2026-W48
+  [dateLike(/20\d\d([-/.]\d\d?|0[1-9]|1[0-2])|\d\d?[-/.]20\d\d/), 32 * day], // 2026-11
+  [dateLike(/20\d\d\W?Q[1-4]|Q[1-4]\W20\d\d/), 93 * day], // 2026-Q4
+  // A year counts only at the start or the end, since many UUIDs have such a number in between.
+  [dateLike(/(FY)?20\d\d(\W?H[12])?$|^20\d\d/), 367 * day],
 ];
 
 /** The other labels of the calendar could also be ids, such as the order `2042`. */
 const certainMonthOrQuarter = /^20\d\d-(0[1-9]|1[0-2]|Q[1-4])$/;
 
 /**
- * The default of `retain`, in milliseconds. It outlasts a period that is named by the calendar, even with words before
- * or after the date.
+ * The default of `retain`, in milliseconds. It outlasts a period that is named by the calendar, even with other words
+ * before or after the date.
  *
  * @throws RangeError if the store cannot remember a month or a quarter until it is over.
  */
 export function defaultRetain(period: string, maxTtl = Infinity): number {
-  const date = period.length > longestLabel ? '' : period.replace(/^\D+|\D+$/g, '');
+  const date = period.length > longestLabel ? '' : period;
   const retain = calendar.find(([label]) => label.test(date))?.[1] ?? defaults.retain;
   if (retain <= maxTtl || !certainMonthOrQuarter.test(period)) return Math.min(retain, maxTtl);
   throw new RangeError(
-    `The period ${shown(period)} could run twice, since this store remembers it for at most ${Math.floor(maxTtl / day)} days: use another store, or set retain if no call comes later than that`,
+    `The period ${shown(period)} could run twice, since this store remembers it for at most ${Math.round(maxTtl / day)} days: use another store, or set a shorter retain if the job only starts early in the period`,
   );
 }
 
 /** Text that could also be an id is left out: `123456d` is a hash of git, and `fix-undefined-id` a branch. */
 const schedules = [
   /^@?(hourly|daily|nightly|midnight|weekly|monthly|quarterly|yearly|annually)$|^@every\s/i,
-  /^(every )?([1-9]\d{0,2}(ms|[smh])|[1-9]\d?[dwy])$/,
-  /^(every (\d+ ?)?|[1-9]\d{0,2} ?)(sec|second|min|minute|hr|hour|day|week|month|year)s?$/i,
+  /^(every )?([1-9]\d?[smhdwy]|[1-9]\d0[smh]|[1-9]\d{0,3}00m?s|1440m|[1-9]h(15|30|45)m)$/,
+  /^(every )?(\d*\.\d+ ?|[1-9]\d{0,2} )[smhdw]$/,
+  /^[1-9]\d{0,2} ?(sec|second|min|minute|hr|hour|day|week|month|year)s?$/i,
+  /^every (\d+ ?)?(sec|second|min|minute|hr|hour|[a-z]*day|week|month|year)s?\b/i,
   // A cron pattern: five to seven fields, of which the first two have no letters.
   /^(?=.*\*)([\d*?,/-]+\s+){2}([\w*?,/#-]+\s+){2,4}[\w*?,/#-]+$/,
 ];
 
 /** A command, a variable or a format that no shell, template or `date` has replaced. */
 const unexpanded = [
-  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`|^\$[A-Z_]+$/,
-  /^\+?(%[A-Za-z][-_:/. T]?)+$/,
+  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`|(^|[-:])\$([A-Z_]{2,20}|[a-z_]{2,20})$/,
+  /(^|[-+ ])(\\?%[A-Za-z][-_:/. T]?)+$/,
 ];
 
 /** What JavaScript makes of a value that is missing, or is not a string. */
 const missingValues = [
   /\[object \w+\]|Invalid [Dd]ate/,
-  /^([a-z]+[-_:/. ])?(\d+[-_:/. T])*(undefined|NaN)([-_:/. T](\d+|undefined|NaN))*$/,
+  /^([A-Za-z]+[-_:/. ])?(\d+[-_:/. T])*(undefined|NaN)([-_:/. T](\d+|undefined|NaN))*$/,
 ];
 
 const mistakes: readonly (readonly [labels: readonly RegExp[], reason: string])[] = [

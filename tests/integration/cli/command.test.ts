@@ -284,9 +284,9 @@ describe('the command', { concurrency: 3 }, () => {
 
 describe('messages', { concurrency: 3 }, () => {
   test('a likely mistake gets one warning, even with -q, and the command runs', async () => {
-    const outcome = await dlock(['-q', '--once', '1h', 'job', '--', 'echo', 'ran']);
+    const outcome = await dlock(['-q', '--wait', '1M', 'job', '--', 'echo', 'ran']);
     assert.deepEqual([outcome.exitCode, outcome.stdout], [0, 'ran\n']);
-    assertLine(outcome, /warning: The period "1h" is only a label/);
+    assertLine(outcome, /warning: --wait 1M is read as minutes/);
   });
 
   test('control characters in names are escaped', async () => {

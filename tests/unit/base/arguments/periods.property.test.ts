@@ -27,12 +27,19 @@ test('an interval in place of a period is a mistake, unless a time follows it', 
   });
 });
 
+test('so are the other usual ways to write an interval', () => {
+  const intervals = ['3600s', '1440m', '60000ms', '1.5h', '1h30m', '1 h', 'every monday'];
+  for (const period of intervals) assert.match(`${periodMistake(period)}`, /a schedule/, period);
+});
+
 test('the remains of a failed substitution are a mistake', () => {
   const unexpanded = [
     '$(date -u +%FT%H)',
     // biome-ignore lint/suspicious/noTemplateCurlyInString: no shell has expanded it.
     'run-${HOUR}',
     '$HOUR',
+    'report-$today',
+    'date +\\%F',
     '{{ ds }}',
     '`date`',
     '%Y-%m-%d',
@@ -53,7 +60,19 @@ test('the default of retain outlasts the unit of the calendar that a period name
   const labels: [longest: number, periods: string[]][] = [
     [25 * hour, ['2026-11-24', '20261124', '2026/1/4', '24.11.2026', 'report 2026-11-24']],
     [7 * day + hour, ['2026-W48', '2026W7']],
-    [31 * day + hour, ['2026-11', '2026-1', '202611', '2026/11', 'invoices-2026-11']],
+    [
+      31 * day + hour,
+      [
+        '2026-11',
+        '2026-1',
+        '202611',
+        '2026/11',
+        '11/2026',
+        'tenant42:2026-11',
+        '2026-11:42',
+        '2026-11/eu-west-1',
+      ],
+    ],
     [92 * day + hour, ['2026-Q4', '2026q4', 'Q4-2026']],
     [366 * day, ['2026', 'FY2026']],
   ];
@@ -63,13 +82,23 @@ test('the default of retain outlasts the unit of the calendar that a period name
       assert.ok(retain > longest && retain < 1.2 * longest, period);
     }
   }
-  for (const period of ['2026-11-24T05', '2026-11-24T05:00:00Z', '1999', '202699', 'evt_2026a1'])
+  const uuid = '3f2504e0-2042-a1d3-9a0c-0305e82c3301';
+  for (const period of [
+    uuid,
+    'ab2026cd',
+    '2026-11-24 05:00',
+    '2026-11-24T05',
+    '2026-11-24T05:00:00Z',
+    '1999',
+    '202699',
+    'evt_2026a1',
+  ])
     assert.equal(defaultRetain(period), day, period);
 });
 
 test('a month that the store cannot remember is refused, but no period that may be an id', () => {
   const most = 30 * day;
   for (const period of ['2026-11', '2026-Q4'])
-    assert.throws(() => defaultRetain(period, most), /^RangeError: .*30 days: .*set retain/);
+    assert.throws(() => defaultRetain(period, most), /^RangeError: .*30 days: .*retain/);
   for (const id of ['2042', '202611', 'INV-2026-11']) assert.equal(defaultRetain(id, most), most);
 });
