@@ -65,7 +65,7 @@ export async function lockJob(plan: Plan, wait: number): Promise<JobLock | undef
  * started; a failed request may have used up the attempt all the same.
  *
  * @param report tells the application of a failure. It is called before the failure is recorded, since other processes
- * take a recorded failure for reported. `mayBeDone` is true if the body has called `recordIn`.
+ * take a recorded failure for reported. `mayBeDone` is true if the body has called `recordIn`. `job.run` passes none.
  */
 export async function runAttempt(
   plan: Plan,
@@ -77,12 +77,14 @@ export async function runAttempt(
   const { stopping, aborting } = plan.shutdown;
   const { time, period } = records.slot;
   const progress = { isCounted: false, hasSucceeded: false, recordsItself: false };
+  // The caller of `job.run` gets each error itself, and is not kept waiting while a write is repeated.
+  const repeatUnder = report && lease;
   let failure: Promise<Failure> | undefined;
   const fail = (error: unknown) => {
     if (failure) return failure;
     const ending = failureOf(error, plan, lease);
     report?.(ending, progress.recordsItself);
-    failure = recordFailure(plan, records, lease, attempt, ending);
+    failure = recordFailure(plan, records, repeatUnder, attempt, ending);
     return failure;
   };
   const runBody = async (run: Run) => {
@@ -103,8 +105,7 @@ export async function runAttempt(
     return value;
   };
   const work = async (_: unknown, run: Run) => {
-    stopping.throwIfAborted();
-    await records.write(attempt, 'began', lease);
+    await records.write(attempt, 'began', repeatUnder);
     progress.isCounted = true;
     return runBody(run).catch(async (error: unknown) => {
       // Record the failure before the lock is released, so that the next holder finds it.
@@ -129,7 +130,7 @@ export async function runAttempt(
 async function recordFailure(
   plan: Plan,
   records: RunRecords,
-  lease: HeldLease,
+  lease: HeldLease | undefined,
   attempt: number,
   failure: Failure,
 ): Promise<Failure> {

@@ -86,9 +86,9 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'a leader starts its next body before the last one has ended',
     file: 'api/lead.ts',
-    text: 'const resigned = await runUnder(lease, () => serve(lease, body));',
+    text: 'const resigned = await runUnder(lease, () => serve(lease, body, pause));',
     replacement: `const over = new Promise<undefined>((end) => lease.signal.addEventListener("abort", () => end(undefined)));
-      const resigned = await Promise.race([runUnder(lease, () => serve(lease, body)), over]);`,
+      const resigned = await Promise.race([runUnder(lease, () => serve(lease, body, pause)), over]);`,
   },
   {
     name: 'a leader that has lost its lock gives up',

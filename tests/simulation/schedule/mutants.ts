@@ -41,14 +41,14 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'an attempt is not counted',
     file: 'schedule/job-attempt.ts',
-    text: "await records.write(attempt, 'began');",
+    text: "await records.write(attempt, 'began', repeatUnder);",
     replacement: '',
   },
   {
     name: 'an attempt begins before the store has counted it',
     file: 'schedule/job-attempt.ts',
-    text: "await records.write(attempt, 'began');",
-    replacement: "void records.write(attempt, 'began').catch(() => {});",
+    text: "await records.write(attempt, 'began', repeatUnder);",
+    replacement: "void records.write(attempt, 'began', repeatUnder).catch(() => {});",
   },
   {
     name: 'a run begins once too often',
@@ -59,7 +59,7 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'a failure is not recorded',
     file: 'schedule/job-attempt.ts',
-    text: 'await records.write(attempt, outcome).catch(() => {});',
+    text: 'await records.write(attempt, outcome, lease).catch(() => {});',
     replacement: ';',
   },
   {
@@ -276,9 +276,8 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'the record of an attempt is released before it is written',
     file: 'schedule/records.ts',
-    text: 'await recordOf(this.#plan, name, this.retain).writeRecord();',
-    replacement:
-      'const record = recordOf(this.#plan, name, this.retain); await record.release(); await record.writeRecord();',
+    text: 'return record.writeRecord();',
+    replacement: 'return record.release().then(() => record.writeRecord());',
   },
   {
     name: 'the mark of a run is released before it is written',

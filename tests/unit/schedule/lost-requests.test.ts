@@ -65,6 +65,23 @@ test('a stop ends the repetitions of a record that keeps failing', async () => {
   assert.deepEqual([clock.monotonic() - start, errors], [0, ['Error: no data']]);
 });
 
+test('a stop between two writes of the start keeps the body from starting', async () => {
+  let isDown = true;
+  const fate = (send: () => Promise<unknown>) => (isDown ? Promise.reject(cut) : send());
+  const job = server(undefined, { store: spoiling(began, fate as never, Infinity) });
+  await until(3_000);
+  isDown = false;
+  await clock.passing(job.stop({ wait: '1m' }));
+  assert.deepEqual([attempts, await exists(began)], [[], false]);
+});
+
+test('job.run does not hold back the error of its body for a record that fails', async () => {
+  const store = spoiling(failed, () => Promise.reject(cut), Infinity);
+  const start = clock.monotonic();
+  await assert.rejects(clock.passing(server(failing, { store }).run(period)), /no data/);
+  assert.equal(clock.monotonic(), start);
+});
+
 test('a failure is reported before its record is sent, and only once', async () => {
   let reportedBefore: string[] = [];
   const store = spoiling(failed, () => {
