@@ -11,7 +11,7 @@ import type { RunContext } from './locked-command.js';
 
 /**
  * How long dlock waits for the store to take the record, in milliseconds. The first try gets a whole timeout, after which
- * the store leaves a silent connection. It is left out if dlock was told to end.
+ * the store leaves a silent connection. dlock does not wait for it once it is told to end.
  */
 const limits = { first: defaults.timeout, last: 2_000 };
 
@@ -24,7 +24,9 @@ export async function addToHistory(
   const request = [lastRecord(settings.name, what), doneToken, historyLife(store)] as const;
   const write = async () => (await store.extend(...request)) || store.acquire(...request);
   const writeLast = () => within(limits.last, 'no answer', write());
-  const writeTwice = () => within(limits.first, 'no answer', write()).catch(writeLast);
+  const stopped = () => signals.nextStop().then((signal) => Promise.reject(signal));
+  const writeTwice = () =>
+    Promise.race([within(limits.first, 'no answer', write()), stopped()]).catch(writeLast);
   await (signals.isStopped ? writeLast() : writeTwice()).catch((error) => {
     const reason = textWithoutSecrets(reasonOf(error));
     reporter.tell('info', `this ${what} could not be recorded for --status (${reason})`);

@@ -13,10 +13,12 @@ const subdirectory = '.local/state/dlock';
 const platformVariables = [
   'KUBERNETES_SERVICE_HOST',
   'ECS_CONTAINER_METADATA_URI_V4', // Amazon ECS and Fargate
+  'AWS_LAMBDA_FUNCTION_NAME',
   'K_SERVICE', // Google Cloud Run
   'CLOUD_RUN_JOB',
   'CONTAINER_APP_NAME', // Azure Container Apps
   'CONTAINER_APP_JOB_NAME',
+  'WEBSITE_INSTANCE_ID', // Azure App Service
   'DYNO', // Heroku
   'FLY_MACHINE_ID',
   'RENDER_INSTANCE_ID',

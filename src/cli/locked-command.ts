@@ -1,5 +1,5 @@
 /** Opens the store, waits for the lock, and runs the command under it. `run.ts` decides how long to wait for each step. */
-import { type Lease, type Leases, settled } from '../index.js';
+import { type Lease, type Leases, settled, subscribe } from '../index.js';
 import type { ManagedStore } from '../open/managed-store.js';
 import type { Settings } from './arguments.js';
 import { type ExitStatus, exitCodes } from './exit-status.js';
@@ -25,6 +25,8 @@ export class LockedCommand {
   /** Undefined until dlock has the lock. */
   lease: Lease | Leases | undefined;
   hasSucceeded = false;
+  /** Whether a request has failed since the command has succeeded. */
+  hasMetOutage = false;
   /** Resolves to undefined if the command could not be started; stays pending if dlock never gets the lock. */
   readonly ended: Promise<ExitStatus | undefined>;
   /** Settles when dlock has given up on the lock, or has run the command and tried to release the lock. */
@@ -82,5 +84,8 @@ export class LockedCommand {
     const status = await running;
     if (status !== exitCodes.success) throw new CommandFailed(status);
     this.hasSucceeded = true;
+    subscribe('store-error', () => {
+      this.hasMetOutage = true;
+    });
   }
 }

@@ -4,7 +4,14 @@ import { describe, test } from 'node:test';
 import { acquire, once, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { eventually } from '../../../src/testing/fixture.js';
-import { assertLine, blockingScript, dlock, running, statusOf } from '../../support/command.js';
+import {
+  assertLine,
+  blockingScript,
+  dlock,
+  listenTo,
+  running,
+  statusOf,
+} from '../../support/command.js';
 import { startFaultyProxy } from '../../support/proxy/faulty.js';
 import type { Matcher } from '../../support/proxy/protocol.js';
 import { resp } from '../../support/proxy/resp.js';
@@ -71,6 +78,21 @@ describe('--once', { concurrency: 3 }, () => {
     const run = await started;
     assert.equal(run.exitCode, 0);
     assertLine(run, /could not be recorded, so it may run again.*OOM/);
+  });
+
+  test('exits with 0 and says so if the store is down when the command ends, and comes back empty', async () => {
+    await using stack = new AsyncDisposableStack();
+    const { server, direct } = await startScene(stack);
+    const { script, finish } = blockingScript();
+    const { started } = await running(['-v', '--ttl', '5m', ...period], script, direct);
+    const said = listenTo(started);
+    await server.kill();
+    await finish();
+    await said('failed to release');
+    await server.restart();
+    const run = await started;
+    assert.equal(run.exitCode, 0);
+    assert.match(`${run.stderr}`, /could not be recorded, so it may run again/);
   });
 
   test('stops waiting for the record when it is told to end', async () => {
