@@ -70,7 +70,9 @@ for (const [name, create] of Object.entries({ ...keyed, ...unkeyed })) {
 
   test(`${name}: unknown options, and options that are not an object, are rejected`, () => {
     const listener = name === 'GlideStore' ? ', listener' : '';
-    const takes = name in keyed ? `prefix, ttl, timeout, owner${listener}` : 'ttl, timeout, owner';
+    const eviction = /redis|glide/i.test(name) ? ', allowEviction' : '';
+    const takes =
+      name in keyed ? `prefix, ttl, timeout, owner${eviction}${listener}` : 'ttl, timeout, owner';
     assert.throws(() => create({ tll: 5_000 }), {
       name: 'TypeError',
       message: `Unknown option "tll" of ${name}: it takes ${takes}`,
