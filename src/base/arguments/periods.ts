@@ -9,18 +9,30 @@ const longestLabel = 200;
 const hour = 3_600_000;
 const day = 24 * hour;
 
-/** Finds a date that is no part of a longer word, number or time. */
-const dateLike = ({ source }: RegExp) =>
-  new RegExp(`(?<![a-z\\d])(${source})(?![a-z\\d]|[-/. ]\\d)`, 'i');
+/** The parts of a date. A colon is no separator, since it usually sets an id apart. */
+const year = '(?<![0-9])20[0-9]{2}';
+const small = '[0-9]{1,2}';
+const dash = '[^a-z0-9:]{1,2}';
+/** The date ends here: no word, day or time of day continues it. */
+const end = `(?![a-z0-9]|${dash}${small}(?![0-9]))`;
+
+const pattern = (...forms: string[]) => new RegExp(`(${forms.join('|')})${end}`, 'i');
 
 /** The usual ways to write a unit of the calendar, each with a time that is somewhat longer than that unit. */
 const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
-  [dateLike(/20\d\d(\d{4}|([-/.]\d\d?){2})|(\d\d?[-/.]){2}20\d\d/), 26 * hour], // 2026-11-24
-  [dateLike(/20\d\d\W?W\d\d?/), 8 * day], // 2026-W48
-  [dateLike(/20\d\d([-/.]\d\d?|0[1-9]|1[0-2])|\d\d?[-/.]20\d\d/), 32 * day], // 2026-11
-  [dateLike(/20\d\d\W?Q[1-4]|Q[1-4]\W20\d\d/), 93 * day], // 2026-Q4
-  // A year counts only at the start or the end, since many UUIDs have such a number in between.
-  [dateLike(/(FY)?20\d\d(\W?H[12])?$|^20\d\d/), 367 * day],
+  // 2026-11-24, 20261124, 24.11.2026
+  [
+    pattern(`${year}(${dash}${small}){2}`, `${year}[0-9]{4}`, `(${small}[-/.]){2}${year}`),
+    26 * hour,
+  ],
+  // 2026-W48
+  [pattern(`${year}(${dash})?W${small}`), 8 * day],
+  // 2026-Q4, Q4 2026
+  [pattern(`${year}(${dash})?Q[1-4]`, `Q[1-4]${dash}${year}`), 93 * day],
+  // 2026-11, 202611
+  [pattern(`${year}${dash}${small}`, `${year}(0[1-9]|1[0-2])`), 32 * day],
+  // 2026, FY2026, 2026-H2, 11/2026. Beside a longer number, a year is more likely a part of an id.
+  [/^\D*(\d\d?\D+)?(?<![a-z])(F?Y)?20\d\d(-?H[12])?([^a-z\d]\D*)?$/i, 367 * day],
 ];
 
 /** The other labels of the calendar could also be ids, such as the order `2042`. */
@@ -44,17 +56,19 @@ export function defaultRetain(period: string, maxTtl = Infinity): number {
 /** Text that could also be an id is left out: `123456d` is a hash of git, and `fix-undefined-id` a branch. */
 const schedules = [
   /^@?(hourly|daily|nightly|midnight|weekly|monthly|quarterly|yearly|annually)$|^@every\s/i,
-  /^(every )?([1-9]\d?[smhdwy]|[1-9]\d0[smh]|[1-9]\d{0,3}00m?s|1440m|[1-9]h(15|30|45)m)$/,
+  /^(every )?([1-9]\d?[dwy]|[1-9]\d{0,2}(ms|[smh])|[1-9]\d{0,3}00m?s|1440m)$/,
+  /^([1-9]h(15|30|45)m|([1-9]\d?h)?\d\d?m0s)$/,
   /^(every )?(\d*\.\d+ ?|[1-9]\d{0,2} )[smhdw]$/,
   /^[1-9]\d{0,2} ?(sec|second|min|minute|hr|hour|day|week|month|year)s?$/i,
-  /^every (\d+ ?)?(sec|second|min|minute|hr|hour|[a-z]*day|week|month|year)s?\b/i,
+  /^(?!.*20\d\d)every (\d+ ?)?(sec|second|min|minute|hr|hour|[a-z]*day|week|month|year)s?\b/i,
   // A cron pattern: five to seven fields, of which the first two have no letters.
   /^(?=.*\*)([\d*?,/-]+\s+){2}([\w*?,/#-]+\s+){2,4}[\w*?,/#-]+$/,
 ];
 
 /** A command, a variable or a format that no shell, template or `date` has replaced. */
 const unexpanded = [
-  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`|(^|[-:])\$([A-Z_]{2,20}|[a-z_]{2,20})$/,
+  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`|^\$[A-Z_]{2,20}$/,
+  /(^|[-:])\$(date|time|now|period|hour|day|today|week|month|year)$/i,
   /(^|[-+ ])(\\?%[A-Za-z][-_:/. T]?)+$/,
 ];
 

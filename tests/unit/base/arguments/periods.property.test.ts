@@ -28,7 +28,17 @@ test('an interval in place of a period is a mistake, unless a time follows it', 
 });
 
 test('so are the other usual ways to write an interval', () => {
-  const intervals = ['3600s', '1440m', '60000ms', '1.5h', '1h30m', '1 h', 'every monday'];
+  const intervals = [
+    '3600s',
+    '1440m',
+    '60000ms',
+    '1.5h',
+    '1h30m',
+    '168h',
+    '1h0m0s',
+    '1 h',
+    'every monday',
+  ];
   for (const period of intervals) assert.match(`${periodMistake(period)}`, /a schedule/, period);
 });
 
@@ -50,7 +60,17 @@ test('the remains of a failed substitution are a mistake', () => {
 });
 
 test('an id is no mistake, even if it looks a little like one', () => {
-  const ids = ['123456d', '365d', '12345s', '0', '05h', 'daily-2026-11-24', 'every user 42'];
+  const ids = [
+    '123456d',
+    '365d',
+    '12345s',
+    '0',
+    '05h',
+    'daily-2026-11-24',
+    'event:$pageview',
+    'every day 2026-11-24',
+    'every user 42',
+  ];
   ids.push('fix-undefined-id', 'evt_1NaN4xKq', '<a$b@example.org>', '$1432:example.org', '%E2%82');
   ids.push('{3F2504E0-4F89-11D3-9A0C-0305E82C3301}', 'arn:aws:s3:::bucket/*', '$('.repeat(500_000));
   for (const id of ids) assert.equal(periodMistake(id), undefined, id.slice(0, 50));
@@ -58,7 +78,18 @@ test('an id is no mistake, even if it looks a little like one', () => {
 
 test('the default of retain outlasts the unit of the calendar that a period names', () => {
   const labels: [longest: number, periods: string[]][] = [
-    [25 * hour, ['2026-11-24', '20261124', '2026/1/4', '24.11.2026', 'report 2026-11-24']],
+    [
+      25 * hour,
+      [
+        '2026-11-24',
+        '20261124',
+        '2026/1/4',
+        '2026_11_24',
+        '2026年11月24日',
+        '24.11.2026',
+        'report 2026-11-24',
+      ],
+    ],
     [7 * day + hour, ['2026-W48', '2026W7']],
     [
       31 * day + hour,
@@ -67,14 +98,16 @@ test('the default of retain outlasts the unit of the calendar that a period name
         '2026-1',
         '202611',
         '2026/11',
-        '11/2026',
+        'invoice2026-11',
+        'report_2026_11',
+        '2026-11-1234',
         'tenant42:2026-11',
         '2026-11:42',
         '2026-11/eu-west-1',
       ],
     ],
-    [92 * day + hour, ['2026-Q4', '2026q4', 'Q4-2026']],
-    [366 * day, ['2026', 'FY2026']],
+    [92 * day + hour, ['2026-Q4', '2026q4', 'FY2026-Q4', 'tenant-42-2026-Q4', 'Q4-2026']],
+    [366 * day, ['2026', 'FY2026', 'tenant-42-2026', '11/2026']],
   ];
   for (const [longest, periods] of labels) {
     for (const period of periods) {
@@ -86,6 +119,9 @@ test('the default of retain outlasts the unit of the calendar that a period name
   for (const period of [
     uuid,
     'ab2026cd',
+    '2026-INV-000123',
+    '123/2026',
+    '2026-W48-3',
     '2026-11-24 05:00',
     '2026-11-24T05',
     '2026-11-24T05:00:00Z',
