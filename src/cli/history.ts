@@ -11,7 +11,7 @@ import type { RunContext } from './locked-command.js';
 
 /**
  * How long dlock waits for the store to take the record, in milliseconds. The first try gets a whole timeout, after which
- * the store leaves a silent connection. dlock does not wait for it once it is told to end.
+ * the store leaves a silent connection. Once dlock is told to end, it no longer waits for the first try.
  */
 const limits = { first: defaults.timeout, last: 2_000 };
 

@@ -42,7 +42,7 @@ const abandonedAfter = (timeout: number) => timeout + 1_500;
  *
  * A cluster gets many more. If one node is frozen, its requests may far outnumber those that the others would answer.
  */
-const mostAbandoned = (store: LockStore) => (store.dlockIsSharded === true ? 10_000 : 100);
+const mostAbandoned = (store: LockStore) => (store.dlockIsSharded === true ? 3_000 : 100);
 
 /**
  * How many attempts in a row may pass a background release. After an outage, each attempt that has failed needs such a
