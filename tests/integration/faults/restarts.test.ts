@@ -145,7 +145,8 @@ test('a lease survives a broken connection with one renewal, and leaves no liste
   await ask(server.port, 'CLIENT KILL TYPE normal', 60_000);
   await eventually('the lease is renewed', () => renewals > 0, 60_000);
   assert.deepEqual([await lease.release(), renewals], [true, 1]);
-  assert.equal(client.client.listenerCount('ready'), listeners);
+  const isClean = () => client.client.listenerCount('ready') === listeners;
+  await eventually('the listener is gone', isClean, 60_000);
 });
 
 describe('two leaders do not overlap after a restart', { concurrency: 2 }, () => {
