@@ -2,25 +2,17 @@
  * Tells a store's leases that a connection has broken. The server may have restarted or failed over, and so have
  * forgotten their locks.
  */
-import { clock } from './time/clock.js';
 
 /** Calls back after each break, until the returned function is called. */
 export type OnBreak = (callback: () => void) => () => void;
-
-/**
- * For how many milliseconds the listeners stay on the client after the last callback has gone. To add and remove them
- * for each lease would slow down a short one by a twentieth.
- */
-const linger = 100;
 
 export class Breaks {
   readonly #callbacks = new Set<() => void>();
   readonly #listen: OnBreak | undefined;
   #stopListening: (() => void) | undefined;
-  #isLingering = false;
   #hasAnswered = false;
 
-  /** @param listen finds the breaks. It is stopped when there are no callbacks, since the client is borrowed. */
+  /** @param listen finds the breaks. It is only active while there are callbacks, since the client is borrowed. */
   constructor(listen?: OnBreak) {
     this.#listen = listen;
   }
@@ -29,18 +21,10 @@ export class Breaks {
     this.#callbacks.add(callback);
     this.#stopListening ??= this.#listen?.(this.report);
     return () => {
-      this.#callbacks.delete(callback);
-      if (this.#callbacks.size > 0 || !this.#stopListening || this.#isLingering) return;
-      this.#isLingering = true;
-      clock.setTimer(this.#stopIfUnused, linger, 'idle');
+      if (!this.#callbacks.delete(callback) || this.#callbacks.size > 0) return;
+      this.#stopListening?.();
+      this.#stopListening = undefined;
     };
-  };
-
-  readonly #stopIfUnused = (): void => {
-    this.#isLingering = false;
-    if (this.#callbacks.size > 0) return;
-    this.#stopListening?.();
-    this.#stopListening = undefined;
   };
 
   /** Notes that the server has answered a request. */
