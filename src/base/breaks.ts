@@ -12,7 +12,7 @@ export class Breaks {
   #stopListening: (() => void) | undefined;
   #hasAnswered = false;
 
-  /** @param listen finds the breaks. It is only active while there are callbacks, since the client is borrowed. */
+  /** @param listen finds the breaks. It is stopped when there are no callbacks, or the client would keep this object alive. */
   constructor(listen?: OnBreak) {
     this.#listen = listen;
   }

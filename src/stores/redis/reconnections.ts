@@ -1,28 +1,40 @@
 /** Tells stores that their client has lost a connection, has reconnected, or has been closed. */
 import { errorMonitor } from 'node:events';
-import { SharedListeners } from '../../base/shared-listeners.js';
-
-type Listener = (subject: unknown) => void;
 
 /** The part of a client that announces these events. */
 interface Emitter {
-  on?(event: string | symbol, listener: Listener): unknown;
-  off?(event: string | symbol, listener: Listener): unknown;
+  on?(event: string | symbol, listener: (subject: unknown) => void): unknown;
+  /** Node.js's table of listeners, which a client shares with its wrappers and with any Proxy around it. */
+  readonly _events?: object;
 }
 
 /** Calls back each time that the client emits certain events, until the returned function is called. */
 type On = (client: object, callback: () => void) => () => void;
 
-/** @param counts is given the first argument of each event. */
+/**
+ * Each client gets one listener, which is never removed. A client of node-redis inherits its table of listeners, but
+ * counts them by itself. If `off` brings that count to 0, Node.js gives it an empty table, and it hears no more errors.
+ *
+ * @param counts is given the first argument of each event.
+ */
 function listenerFor(events: (string | symbol)[], counts = (_subject: unknown) => true): On {
-  const listeners = new SharedListeners<Emitter>((client, callAll) => {
-    const listener: Listener = (subject) => counts(subject) && callAll();
-    for (const event of events) client.on?.(event, listener);
-    return () => {
-      for (const event of events) client.off?.(event, listener);
+  const byTable = new WeakMap<object, Set<() => void>>();
+  const listen = (client: Emitter) => {
+    const callbacks = new Set<() => void>();
+    const callAll = (subject: unknown) => {
+      if (!counts(subject)) return;
+      // A callback may remove others, and add some that are for the next time.
+      for (const callback of [...callbacks]) if (callbacks.has(callback)) callback();
     };
-  });
-  return (client, callback) => listeners.add(client, callback);
+    for (const event of events) client.on?.(event, callAll);
+    return callbacks;
+  };
+  return (client: Emitter, callback) => {
+    const table = client._events ?? client;
+    const callbacks = byTable.get(table) ?? listen(client);
+    byTable.set(table, callbacks.add(callback));
+    return () => void callbacks.delete(callback);
+  };
 }
 
 /** The client has connected. */

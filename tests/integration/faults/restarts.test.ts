@@ -133,10 +133,9 @@ describe('a holder learns that the server has restarted', { concurrency: 3 }, ()
   }
 });
 
-test('a lease survives a broken connection with one renewal, and leaves no listener on the client', async () => {
+test('a lease survives a broken connection with one renewal', async () => {
   await using server = await startRedis();
   await using client = await connected(clients['ioredis 6'](server.url));
-  const listeners = client.client.listenerCount('ready');
   const lease = await acquire(client.createStore(options), 'survivor');
   let renewals = 0;
   using _events = {
@@ -145,8 +144,23 @@ test('a lease survives a broken connection with one renewal, and leaves no liste
   await ask(server.port, 'CLIENT KILL TYPE normal', 60_000);
   await eventually('the lease is renewed', () => renewals > 0, 60_000);
   assert.deepEqual([await lease.release(), renewals], [true, 1]);
-  const isClean = () => client.client.listenerCount('ready') === listeners;
-  await eventually('the listener is gone', isClean, 60_000);
+});
+
+test('node-redis still tells the application of errors after a lease, and wrappers share one listener', async () => {
+  await using server = await startRedis();
+  const client = await redis6.createClient({ url: server.url }).connect();
+  using _client = { [Symbol.dispose]: () => client.destroy() };
+  const wrapped = () => new RedisStore(client.withCommandOptions({ timeout: 60_000 }), options);
+  await (await acquire(new RedisStore(client), 'import')).release();
+  for (let request = 0; request < 20; request++)
+    await (await acquire(wrapped(), 'import')).release();
+  assert.equal(client.listenerCount('ready'), 1);
+  let errors = 0;
+  client.on('error', () => errors++);
+  const { signal } = await acquire(wrapped(), 'import');
+  await server.restart();
+  await eventually('the lease is lost', () => signal.aborted, 60_000);
+  assert.ok(errors > 0);
 });
 
 describe('two leaders do not overlap after a restart', { concurrency: 2 }, () => {

@@ -5,7 +5,6 @@ import { EventEmitter, once } from 'node:events';
 import { Socket } from 'node:net';
 import { after, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { isDeepStrictEqual } from 'node:util';
 import { acquire, type LockStore } from 'dlock-js';
 import { type IoredisClient, IoredisStore } from 'dlock-js/ioredis';
 import { type RedisClient, RedisStore } from 'dlock-js/redis';
@@ -193,21 +192,20 @@ describe('what the duplicate of a client shares with it', () => {
   }
 
   for (const [name, connect] of Object.entries(redisClients)) {
-    test(`${name}: no listener of the user is called because of the duplicate, and none is added`, async () => {
+    test(`${name}: no listener of the user is called because of the duplicate, and only one is added`, async () => {
       await using ours = await connect(url);
       const { client } = ours;
       const heard: string[] = [];
       for (const event of 'connect ready end close reconnecting message error'.split(' ')) {
         client.on(event, () => heard.push(event));
       }
-      const counts = () => client.eventNames().map((event) => client.listenerCount(event));
-      const before = counts();
+      const count = () => client.eventNames().flatMap((event) => client.listeners(event)).length;
+      const before = count();
       await beWoken(ours.createStore(), `heard ${name}`, () =>
         admin.sendCommand(['CLIENT', 'KILL', 'TYPE', 'pubsub']),
       );
       assert.deepEqual(heard, []);
-      // The store keeps its watch for a second.
-      await eventually('no listener is left', async () => isDeepStrictEqual(counts(), before));
+      assert.equal(count(), before + 1);
     });
 
     test(`${name}: a duplicate that is abandoned while it connects is closed as well`, async () => {
