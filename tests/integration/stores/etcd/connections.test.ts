@@ -17,7 +17,8 @@ test('etcd: an idle connection is closed, unless the process holds a lock', asyn
     links.push(link);
     passOn(link);
   });
-  const store = new EtcdStore(`http://127.0.0.1:${proxy.port}`);
+  // A lease with an owner renews early, and the fake clock could pass that request's time limit before etcd answers.
+  const store = new EtcdStore(`http://127.0.0.1:${proxy.port}`, { owner: false });
   const ask = () => store.extend('idle', thief, 60_000);
   async function connectionsAfterPause(): Promise<number> {
     await clock.advance(600_000);
