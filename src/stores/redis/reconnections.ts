@@ -1,5 +1,6 @@
 /** Tells stores that their client has lost a connection, has reconnected, or has been closed. */
 import { errorMonitor } from 'node:events';
+import { Callbacks } from '../../base/callbacks.js';
 
 /** The part of a client that announces these events. */
 interface Emitter {
@@ -18,22 +19,18 @@ type On = (client: object, callback: () => void) => () => void;
  * @param counts is given the first argument of each event.
  */
 function listenerFor(events: (string | symbol)[], counts = (_subject: unknown) => true): On {
-  const byTable = new WeakMap<object, Set<() => void>>();
+  const byTable = new WeakMap<object, Callbacks>();
   const listen = (client: Emitter) => {
-    const callbacks = new Set<() => void>();
-    const callAll = (subject: unknown) => {
-      if (!counts(subject)) return;
-      // A callback may remove others, and add some that are for the next time.
-      for (const callback of [...callbacks]) if (callbacks.has(callback)) callback();
-    };
-    for (const event of events) client.on?.(event, callAll);
+    const callbacks = new Callbacks();
+    const listener = (subject: unknown) => counts(subject) && callbacks.callAll();
+    for (const event of events) client.on?.(event, listener);
     return callbacks;
   };
   return (client: Emitter, callback) => {
     const table = client._events ?? client;
     const callbacks = byTable.get(table) ?? listen(client);
-    byTable.set(table, callbacks.add(callback));
-    return () => void callbacks.delete(callback);
+    byTable.set(table, callbacks);
+    return callbacks.add(callback);
   };
 }
 
