@@ -93,6 +93,16 @@ test('a failure is reported before its record is sent, and only once', async () 
   assert.deepEqual([reportedBefore, errors], [['Error: no data'], ['Error: no data']]);
 });
 
+test('onError can await job.stop(), after which the failure is recorded and the lock is free', async () => {
+  const { promise: stopped, resolve } = Promise.withResolvers<boolean[]>();
+  const onError = async () => {
+    await job.stop();
+    resolve(await Promise.all([failed, 'import'].map(exists)));
+  };
+  const job = server(failing, { onError });
+  assert.deepEqual(await clock.passing(stopped), [true, false]);
+});
+
 test('a body that returns a generator has failed', async () => {
   async function* pages() {}
   server(() => pages(), { attempts: 1 });
