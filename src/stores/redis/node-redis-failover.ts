@@ -8,6 +8,7 @@ import { EventEmitter } from 'node:events';
 import { defaults } from '../../base/arguments/defaults.js';
 import { within } from '../../base/time/time-limit.js';
 import { afterHandshake } from './node-redis-handshake.js';
+import { onEnd, onReady } from './reconnections.js';
 
 type RunScript = (
   script: string,
@@ -43,6 +44,7 @@ interface Pool extends EventEmitter, Pick<Client, 'options'> {
 class Failover extends EventEmitter {
   readonly #client: Client | Pool;
   #substitute: Client | undefined;
+  #closeSubstitute: (() => void) | undefined;
   #reconnecting: Promise<unknown> | undefined;
 
   constructor(client: Client | Pool) {
@@ -74,19 +76,18 @@ class Failover extends EventEmitter {
     }
     const duplicate = await openDuplicate(client, database);
     if (!client.isOpen) return close(duplicate);
-    this.#closeSubstitute();
+    this.#closeSubstitute?.();
+    const closeSubstitute = () => {
+      for (const stop of stops) stop();
+      this.#substitute = this.#closeSubstitute = undefined;
+      void close(duplicate);
+    };
+    const stops = [onReady, onEnd].map((on) => on(client, closeSubstitute));
     this.#substitute = duplicate;
+    this.#closeSubstitute = closeSubstitute;
     duplicate.once('error', () => this.emit('lost'));
-    client.on('ready', this.#closeSubstitute).on('end', this.#closeSubstitute);
     this.emit('ready');
   }
-
-  readonly #closeSubstitute = (): void => {
-    if (!this.#substitute) return;
-    this.#client.off('ready', this.#closeSubstitute).off('end', this.#closeSubstitute);
-    void close(this.#substitute);
-    this.#substitute = undefined;
-  };
 }
 
 const failovers = new WeakMap<object, Failover>();

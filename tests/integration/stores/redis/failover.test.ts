@@ -136,6 +136,25 @@ describe('the old master becomes a replica', { concurrency: 4 }, () => {
     await eventually('the lease is lost', () => !lease.held, 60_000);
   });
 
+  test('node-redis: the client still reports errors after its stores have left their duplicate', async () => {
+    await using pair = await startPair();
+    const client = await createClient({ url: pair.url }).connect();
+    using _client = { [Symbol.dispose]: () => client.destroy() };
+    // Listeners that are added through a wrapper do not count as the client's own.
+    const wrapper = client.withCommandOptions({ timeout: 30_000 }).on('error', () => {});
+    assert.ok(await (await acquire(new RedisStore(wrapper), 'import')).release());
+    await pair.failOver();
+    assert.ok(await isFree(new RedisStore(client), 'import'));
+    const connections = async () =>
+      `${await command(pair.port, 'CLIENT', 'LIST', 'TYPE', 'normal')}`;
+    await command(pair.oldPort, 'CLIENT', 'KILL', 'TYPE', 'normal');
+    await eventually('the duplicate is closed', async () => !/cmd=eval/.test(await connections()));
+    let errors = 0;
+    client.on('error', () => errors++);
+    await command(pair.port, 'CLIENT', 'KILL', 'TYPE', 'normal');
+    await eventually('the application hears of the break', () => errors > 0);
+  });
+
   test('node-redis: if the server does not name the database, the client itself reconnects', async () => {
     await using pair = await startPair();
     await command(pair.oldPort, 'ACL', 'SETUSER', 'default', '-client');
