@@ -11,29 +11,50 @@ const day = 24 * hour;
 
 /** The parts of a date. A colon is no separator, since it usually sets an id apart. */
 const year = '(?<![0-9])20[0-9]{2}';
-const small = '[0-9]{1,2}';
+const month = '(0[1-9]|1[0-2])';
+const small = '[0-9]{1,2}(?![0-9])';
 const dash = '[^a-z0-9:]{1,2}';
-/** The date ends here: no word, day or time of day continues it. */
-const end = `(?![a-z0-9]|${dash}${small}(?![0-9]))`;
+const wordEnd = '(?![a-z0-9])';
+const date = `(${year}(${dash}${small}){2}|${year}${month}[0-3][0-9](?![0-9])|(${small}[-/.]){2}${year})`;
 
-const pattern = (...forms: string[]) => new RegExp(`(${forms.join('|')})${end}`, 'i');
+const pattern = (...forms: string[]) => new RegExp(forms.join('|'), 'iu');
 
-/** The usual ways to write a unit of the calendar, each with a time that is somewhat longer than that unit. */
+/** The usual ways to write a unit of the calendar, each with a time that is somewhat longer. The longest comes first. */
 const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
-  // 2026-11-24, 20261124, 24.11.2026
+  // 2026-Q4, Q4 2026
+  [pattern(`${year}(${dash})?Q[1-4]${wordEnd}`, `Q[1-4]${dash}${year}${wordEnd}`), 93 * day],
+  // 2026-11, 202611. A further small number is a day after the same separator, or after a word for "month".
   [
-    pattern(`${year}(${dash}${small}){2}`, `${year}[0-9]{4}`, `(${small}[-/.]){2}${year}`),
-    26 * hour,
+    pattern(
+      `${year}(?<dash>${dash})${small}${wordEnd}(?!(\\k<dash>|\\p{L} ?)${small})`,
+      `${year}${month}${wordEnd}`,
+    ),
+    32 * day,
   ],
   // 2026-W48
-  [pattern(`${year}(${dash})?W${small}`), 8 * day],
-  // 2026-Q4, Q4 2026
-  [pattern(`${year}(${dash})?Q[1-4]`, `Q[1-4]${dash}${year}`), 93 * day],
-  // 2026-11, 202611
-  [pattern(`${year}${dash}${small}`, `${year}(0[1-9]|1[0-2])`), 32 * day],
-  // 2026, FY2026, 2026-H2, 11/2026. Beside a longer number, a year is more likely a part of an id.
-  [/^\D*(\d\d?\D+)?(?<![a-z])(F?Y)?20\d\d(-?H[12])?([^a-z\d]\D*)?$/i, 367 * day],
+  [pattern(`${year}(${dash})?W${small}${wordEnd}`), 8 * day],
+  // 2026-11-24, 20261124, 24.11.2026, unless a time of day follows
+  [pattern(`${date}${wordEnd}(?!${dash}${small})`), 26 * hour],
 ];
+
+/** 2026, 2026-H2, 11/2026. Beside a longer number, a year is more likely a part of an id. */
+const wholeYear = /^\D*(\d\d?\D+)?(?<![a-z])Y?20\d\d(-?H[12])?([^a-z\d]\D*)?$/i;
+const fiscalYear = pattern(`(?<![a-z])FY(${dash})?${year}${wordEnd}`);
+const anyDate = pattern(date);
+
+/** A year counts only if the label has no other date, since many ids look like one. */
+function namesYear(label: string): boolean {
+  const lastPart = label.slice(label.lastIndexOf(':') + 1);
+  if (anyDate.test(label)) return false;
+  return fiscalYear.test(label) || wholeYear.test(label) || wholeYear.test(lastPart);
+}
+
+/** If a label can be read in two ways, the longer time counts: a shorter one could let the period run twice. */
+function retainFor(label: string): number {
+  if (label.length > longestLabel) return defaults.retain;
+  const unit = calendar.find(([form]) => form.test(label));
+  return unit?.[1] ?? (namesYear(label) ? 367 * day : defaults.retain);
+}
 
 /** The other labels of the calendar could also be ids, such as the order `2042`. */
 const certainMonthOrQuarter = /^20\d\d-(0[1-9]|1[0-2]|Q[1-4])$/;
@@ -45,8 +66,7 @@ const certainMonthOrQuarter = /^20\d\d-(0[1-9]|1[0-2]|Q[1-4])$/;
  * @throws RangeError if the store cannot remember a month or a quarter until it is over.
  */
 export function defaultRetain(period: string, maxTtl = Infinity): number {
-  const date = period.length > longestLabel ? '' : period;
-  const retain = calendar.find(([label]) => label.test(date))?.[1] ?? defaults.retain;
+  const retain = retainFor(period);
   if (retain <= maxTtl || !certainMonthOrQuarter.test(period)) return Math.min(retain, maxTtl);
   throw new RangeError(
     `The period ${shown(period)} could run twice, since this store remembers it for at most ${Math.round(maxTtl / day)} days: use another store, or set a shorter retain if the job only starts early in the period`,
@@ -67,8 +87,11 @@ const schedules = [
 
 /** A command, a variable or a format that no shell, template or `date` has replaced. */
 const unexpanded = [
-  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`|^\$[A-Z_]{2,20}$/,
-  /(^|[-:])\$(date|time|now|period|hour|day|today|week|month|year)$/i,
+  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`/,
+  // Beside a date, such a word is more likely data, as in `2026-11-24:$AAPL`.
+  /^(?!.*20\d\d)(.*[-_:/. ])?\$[A-Z_]{2,30}$/,
+  /(^|[-_:/. ])\$(date|time|datetime|timestamp|now|period|hour|day|today|week|month|year)([-_:/. ]\D{1,20})?$/i,
+  /%(date|time)%/i,
   /(^|[-+ ])(\\?%[A-Za-z][-_:/. T]?)+$/,
 ];
 

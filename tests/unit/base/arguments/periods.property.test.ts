@@ -49,6 +49,11 @@ test('the remains of a failed substitution are a mistake', () => {
     'run-${HOUR}',
     '$HOUR',
     'report-$today',
+    'backup-$TIMESTAMP',
+    'job:$CI_PIPELINE_ID',
+    '$timestamp',
+    '$DATE-backup',
+    '%DATE%',
     'date +\\%F',
     '{{ ds }}',
     '`date`',
@@ -68,6 +73,8 @@ test('an id is no mistake, even if it looks a little like one', () => {
     '05h',
     'daily-2026-11-24',
     'event:$pageview',
+    '2026-11-24:$AAPL',
+    '$Day-1l0raoZnm60CBwAVgqbZqoO_mYU81xysh1u7XcJ',
     'every day 2026-11-24',
     'every user 42',
   ];
@@ -90,7 +97,7 @@ test('the default of retain outlasts the unit of the calendar that a period name
         'report 2026-11-24',
       ],
     ],
-    [7 * day + hour, ['2026-W48', '2026W7']],
+    [7 * day + hour, ['2026-W48', '2026W7', '2026-W48_3']],
     [
       31 * day + hour,
       [
@@ -104,10 +111,27 @@ test('the default of retain outlasts the unit of the calendar that a period name
         'tenant42:2026-11',
         '2026-11:42',
         '2026-11/eu-west-1',
+        '2026-11:20481234',
+        '2026-11:20481124',
+        '2026-11/7',
       ],
     ],
-    [92 * day + hour, ['2026-Q4', '2026q4', 'FY2026-Q4', 'tenant-42-2026-Q4', 'Q4-2026']],
-    [366 * day, ['2026', 'FY2026', 'tenant-42-2026', '11/2026']],
+    [
+      92 * day + hour,
+      ['2026-Q4', '2026q4', 'FY2026-Q4', 'tenant-42-2026-Q4', 'Q4-2026', '2026-Q4-1'],
+    ],
+    [
+      366 * day,
+      [
+        '2026',
+        'FY2026',
+        'tenant-42-2026',
+        '11/2026',
+        'FY2026:4711',
+        'tenant-123:11/2026',
+        '4711:2026',
+      ],
+    ],
   ];
   for (const [longest, periods] of labels) {
     for (const period of periods) {
@@ -121,7 +145,8 @@ test('the default of retain outlasts the unit of the calendar that a period name
     'ab2026cd',
     '2026-INV-000123',
     '123/2026',
-    '2026-W48-3',
+    'tenant-2042:evt_123',
+    '2026-11-24T05:2042',
     '2026-11-24 05:00',
     '2026-11-24T05',
     '2026-11-24T05:00:00Z',
