@@ -12,48 +12,49 @@ const day = 24 * hour;
 /** The parts of a date. A colon is no separator, since it usually sets an id apart. */
 const year = '(?<![0-9])20[0-9]{2}';
 const month = '(0[1-9]|1[0-2])';
-const small = '[0-9]{1,2}(?![0-9])';
+const anyMonth = '(0?[1-9]|1[0-2])';
+const anyDay = '(0?[1-9]|[12][0-9]|3[01])(?![0-9])';
 const dash = '[^a-z0-9:]{1,2}';
 const wordEnd = '(?![a-z0-9])';
-const date = `(${year}(${dash}${small}){2}|${year}${month}[0-3][0-9](?![0-9])|(${small}[-/.]){2}${year})`;
+const date = `(${year}(${dash}${anyDay}){2}|${year}${month}[0-3][0-9]|(${anyDay}[-/.]){2}${year})`;
 
 const pattern = (...forms: string[]) => new RegExp(forms.join('|'), 'iu');
 
-/** The usual ways to write a unit of the calendar, each with a time that is somewhat longer. The longest comes first. */
+/** 2026-11-24T05, 11/24/2026, 5:00 */
+const timeOfDay = pattern(`${date}T[0-9]`, `${year},? [0-9]{1,2}:[0-9]{2}`, `${date} [0-9]{2}`);
+
+/** The usual ways to write a unit of the calendar, each with a time that is somewhat longer. The first match counts. */
 const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
   // 2026-Q4, Q4 2026
   [pattern(`${year}(${dash})?Q[1-4]${wordEnd}`, `Q[1-4]${dash}${year}${wordEnd}`), 93 * day],
-  // 2026-11, 202611. A further small number is a day after the same separator, or after a word for "month".
+  // 2026-11, 202611. A further number is a day only after the same separator, or after a word for "month".
   [
     pattern(
-      `${year}(?<dash>${dash})${small}${wordEnd}(?!(\\k<dash>|\\p{L} ?)${small})`,
+      `${year}(?<dash>${dash})${anyMonth}${wordEnd}(?!(\\k<dash>|\\p{L} ?)${anyDay})`,
       `${year}${month}${wordEnd}`,
     ),
     32 * day,
   ],
   // 2026-W48
-  [pattern(`${year}(${dash})?W${small}${wordEnd}`), 8 * day],
-  // 2026-11-24, 20261124, 24.11.2026, unless a time of day follows
-  [pattern(`${date}${wordEnd}(?!${dash}${small})`), 26 * hour],
+  [pattern(`${year}(${dash})?W[0-9]{1,2}${wordEnd}`), 8 * day],
+  // 2026-11-24, 20261124, 24.11.2026
+  [pattern(date + wordEnd), 26 * hour],
+  // FY2026, 2026, 2026-H2, 11/2026, 2026-27. Beside a longer number, a bare year is more likely a part of an id.
+  [
+    pattern(
+      `(?<![a-z])FY(${dash})?${year}(?![0-9])`,
+      `^\\D*(\\d\\d?\\D+)?(?<![a-z])Y?${year}(H[12])?([^a-z\\d]\\D*\\d{0,2})?$`,
+    ),
+    367 * day,
+  ],
 ];
 
-/** 2026, 2026-H2, 11/2026. Beside a longer number, a year is more likely a part of an id. */
-const wholeYear = /^\D*(\d\d?\D+)?(?<![a-z])Y?20\d\d(-?H[12])?([^a-z\d]\D*)?$/i;
-const fiscalYear = pattern(`(?<![a-z])FY(${dash})?${year}${wordEnd}`);
-const anyDate = pattern(date);
-
-/** A year counts only if the label has no other date, since many ids look like one. */
-function namesYear(label: string): boolean {
-  const lastPart = label.slice(label.lastIndexOf(':') + 1);
-  if (anyDate.test(label)) return false;
-  return fiscalYear.test(label) || wholeYear.test(label) || wholeYear.test(lastPart);
-}
-
-/** If a label can be read in two ways, the longer time counts: a shorter one could let the period run twice. */
 function retainFor(label: string): number {
-  if (label.length > longestLabel) return defaults.retain;
-  const unit = calendar.find(([form]) => form.test(label));
-  return unit?.[1] ?? (namesYear(label) ? 367 * day : defaults.retain);
+  if (label.length > longestLabel || timeOfDay.test(label)) return defaults.retain;
+  // An id before a colon may hide the date, or look like a shorter period.
+  const readings = [label, label.slice(label.lastIndexOf(':') + 1)];
+  const times = readings.map((text) => calendar.find(([form]) => form.test(text))?.[1] ?? 0);
+  return Math.max(defaults.retain, ...times);
 }
 
 /** The other labels of the calendar could also be ids, such as the order `2042`. */
@@ -88,8 +89,8 @@ const schedules = [
 /** A command, a variable or a format that no shell, template or `date` has replaced. */
 const unexpanded = [
   /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`/,
-  // Beside a date, such a word is more likely data, as in `2026-11-24:$AAPL`.
-  /^(?!.*20\d\d)(.*[-_:/. ])?\$[A-Z_]{2,30}$/,
+  // After other text, a single word may be data, as in `invoice-17:$USD`.
+  /^\$[A-Z_]{2,20}$|(^|[-_:/. ])\$[A-Z]+(_[A-Z]+)+$/,
   /(^|[-_:/. ])\$(date|time|datetime|timestamp|now|period|hour|day|today|week|month|year)([-_:/. ]\D{1,20})?$/i,
   /%(date|time)%/i,
   /(^|[-+ ])(\\?%[A-Za-z][-_:/. T]?)+$/,
