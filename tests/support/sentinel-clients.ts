@@ -12,11 +12,12 @@ const ignore = () => {};
 export async function openNodeRedis(
   { name, sentinels }: SentinelGroup,
   options: { timeout?: number } = {},
+  create = createSentinel,
 ): Promise<ConnectedStore> {
   // `destroy` misses a subscription that is still connecting. If its master has died, it would keep the process alive.
   const reconnectStrategy = (retries: number): number | false =>
     client.isOpen && Math.min(50 * 2 ** retries, 2_000);
-  const client = createSentinel({
+  const client = create({
     name,
     sentinelRootNodes: [...sentinels],
     nodeClientOptions: { socket: { reconnectStrategy } },

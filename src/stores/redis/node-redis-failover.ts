@@ -8,7 +8,7 @@ import { EventEmitter } from 'node:events';
 import { defaults } from '../../base/arguments/defaults.js';
 import { within } from '../../base/time/time-limit.js';
 import { afterHandshake } from './node-redis-handshake.js';
-import { onEnd, onReady } from './reconnections.js';
+import { onEnd, onReady, unwrapped } from './reconnections.js';
 
 type RunScript = (
   script: string,
@@ -57,6 +57,9 @@ class Failover extends EventEmitter {
     return this.#substitute?.isReady ? this.#substitute : undefined;
   }
 
+  /** Announces a new connection. */
+  readonly connected = (): void => void this.emit('ready');
+
   reconnect(): Promise<unknown> {
     const client = this.#client;
     this.#reconnecting ??= (
@@ -86,14 +89,15 @@ class Failover extends EventEmitter {
     this.#substitute = duplicate;
     this.#closeSubstitute = closeSubstitute;
     duplicate.once('error', () => this.emit('lost'));
-    this.emit('ready');
+    this.connected();
   }
 }
 
 const failovers = new WeakMap<object, Failover>();
 
-/** Returns the client's only `Failover`, so that all stores of the client share one duplicate. */
-export function failoverOf(client: object): Failover {
+/** Returns the client's only `Failover`, so that all stores of the client and its wrappers share one duplicate. */
+export function failoverOf(wrapper: object): Failover {
+  const client = unwrapped(wrapper);
   const failover = failovers.get(client) ?? new Failover(client as Client | Pool);
   failovers.set(client, failover);
   return failover;

@@ -1,37 +1,49 @@
 /** Tells stores that their client has lost a connection, has reconnected, or has been closed. */
-import { errorMonitor } from 'node:events';
+import { type EventEmitter, errorMonitor } from 'node:events';
 import { Callbacks } from '../../base/callbacks.js';
-
-/** The part of a client that announces these events. */
-interface Emitter {
-  on?(event: string | symbol, listener: (subject: unknown) => void): unknown;
-  /** Node.js's table of listeners, which a client shares with its wrappers and with any Proxy around it. */
-  readonly _events?: object;
-}
 
 /** Calls back each time that the client emits certain events, until the returned function is called. */
 type On = (client: object, callback: () => void) => () => void;
 
 /**
- * Each client gets one listener, which is never removed. A client of node-redis inherits its table of listeners, but
- * counts them by itself. If `off` brings that count to 0, Node.js gives it an empty table, and it hears no more errors.
+ * A client gets one listener for each event, which is never removed. A client of node-redis inherits its table of
+ * listeners, but counts them by itself. If `off` brings that count to 0, Node.js gives it an empty table, and listeners
+ * that the application adds later hear no errors.
  *
  * @param counts is given the first argument of each event.
  */
-function listenerFor(events: (string | symbol)[], counts = (_subject: unknown) => true): On {
-  const byTable = new WeakMap<object, Callbacks>();
-  const listen = (client: Emitter) => {
+function listenerFor(
+  events: [string | symbol, ...string[]],
+  counts = (_subject: unknown) => true,
+): On {
+  const byListener = new WeakMap<object, Callbacks>();
+  const listen = (emitter: EventEmitter) => {
     const callbacks = new Callbacks();
     const listener = (subject: unknown) => counts(subject) && callbacks.callAll();
-    for (const event of events) client.on?.(event, listener);
+    for (const event of events) emitter.on(event, listener);
+    byListener.set(listener, callbacks);
     return callbacks;
   };
-  return (client: Emitter, callback) => {
-    const table = client._events ?? client;
-    const callbacks = byTable.get(table) ?? listen(client);
-    byTable.set(table, callbacks);
-    return callbacks.add(callback);
+  return (client, callback) => {
+    const emitter = emitterOf(client);
+    const listeners = emitter.listeners?.(events[0]);
+    // A mock of a client may be no emitter.
+    if (!Array.isArray(listeners)) return () => {};
+    // The listener may have been added through a wrapper of the client, or removed by the application.
+    const known = listeners.map((listener) => byListener.get(listener)).find(Boolean);
+    return (known ?? listen(emitter)).add(callback);
   };
+}
+
+/** The object behind a client of node-redis 5 or 6, and behind all its wrappers, such as that of `withAbortSignal`. */
+export function unwrapped(client: object): object {
+  return Object(client)._self ?? client;
+}
+
+/** The client, unless the application's own `off` or `once` has left it with a table that gets no events. */
+function emitterOf(client: object): EventEmitter {
+  const [outer, inner] = [Object(client), Object(unwrapped(client))];
+  return outer._events === inner._events ? outer : inner;
 }
 
 /** The client has connected. */
@@ -49,8 +61,8 @@ export const onConnectionLost = listenerFor([errorMonitor, 'node-error'], (error
   return ['read', 'write'].includes(syscall) || /^Socket (closed|timeout)/.test(message);
 });
 
-/** The `Failover` of a node-redis client has opened or lost the duplicate that the stores use. */
-export const onSubstituteChanged = listenerFor(['ready', 'lost']);
+/** The `Failover` of a node-redis client reports that the stores have got or lost a connection. */
+export const onConnectionChanged = listenerFor(['ready', 'lost']);
 
 /** A sentinel of node-redis has lost its master, or has connected to another one. */
 export const onMasterLost = listenerFor(['client-error', 'topology-change'], (event) =>

@@ -81,7 +81,12 @@ for (const [version, library] of Object.entries({ 4: redis4, 5: redis5, 6: redis
     return { restart, store: new RedisStore(client, options) };
   };
 }
-for (const [name, open] of Object.entries({ ioredis: openIoredis, 'node-redis': openNodeRedis })) {
+const sentinels: Record<string, typeof openIoredis> = {
+  ioredis: openIoredis,
+  'node-redis 5': (group, given) => openNodeRedis(group, given, redis5.createSentinel as never),
+  'node-redis 6': openNodeRedis,
+};
+for (const [name, open] of Object.entries(sentinels)) {
   setUps[`a sentinel of ${name}`] = async (stack) => {
     const { group, restart } = await startWatched(stack);
     const { store, close } = await open(group, options as object);
@@ -96,6 +101,22 @@ Object.assign(setUps, {
     await pool.connect();
     stack.defer(() => pool.destroy());
     return { restart, store: new RedisStore(pool, options) };
+  },
+  async 'node-redis, after the application has awaited its event ready'(stack) {
+    const { url, restart } = await startAlone(stack);
+    const client = redis6.createClient({ url });
+    stack.defer(() => client.destroy());
+    // Removing that listener leaves the client with a table of listeners that gets no events.
+    await Promise.all([client.connect(), once(client, 'ready')]);
+    return { restart, store: new RedisStore(client.on('error', ignore), options) };
+  },
+  async 'ioredis, after the application has removed all listeners for ready'(stack) {
+    const { url, restart } = await startAlone(stack);
+    const { client, createStore } = stack.use(await connected(clients['ioredis 6'](url)));
+    const store = createStore(options);
+    await (await acquire(store, 'import')).release();
+    client.removeAllListeners('ready');
+    return { restart, store };
   },
   async 'a cluster of ioredis'(stack) {
     const { url, restart } = await startNode(stack);

@@ -155,6 +155,22 @@ describe('the old master becomes a replica', { concurrency: 4 }, () => {
     await eventually('the application hears of the break', () => errors > 0);
   });
 
+  test('node-redis: the wrappers of a client share one duplicate', async () => {
+    await using pair = await startPair();
+    const client = await createClient({ url: pair.url })
+      .on('error', () => {})
+      .connect();
+    using _client = { [Symbol.dispose]: () => client.destroy() };
+    await pair.failOver();
+    for (let request = 0; request < 5; request++) {
+      const ended = new AbortController();
+      assert.ok(await isFree(new RedisStore(client.withAbortSignal(ended.signal)), 'import'));
+      ended.abort();
+    }
+    const connections = `${await command(pair.port, 'CLIENT', 'LIST', 'TYPE', 'normal')}`;
+    assert.equal(connections.match(/cmd=eval/g)?.length, 1);
+  });
+
   test('node-redis: if the server does not name the database, the client itself reconnects', async () => {
     await using pair = await startPair();
     await command(pair.oldPort, 'ACL', 'SETUSER', 'default', '-client');
