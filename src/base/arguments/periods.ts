@@ -20,7 +20,7 @@ const date = `(${year}(${dash}${anyDay}){2}|${year}${month}[0-3][0-9]|(${anyDay}
 
 const pattern = (...forms: string[]) => new RegExp(forms.join('|'), 'iu');
 
-/** 2026-11-24T05, 11/24/2026, 5:00 */
+/** Such as `2026-11-24T05` or `11/24/2026, 5:00`. */
 const timeOfDay = pattern(`${date}T[0-9]`, `${year},? [0-9]{1,2}:[0-9]{2}`, `${date} [0-9]{2}`);
 
 /** The usual ways to write a unit of the calendar, each with a time that is somewhat longer. The first match counts. */
@@ -43,7 +43,7 @@ const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
   [
     pattern(
       `(?<![a-z])FY(${dash})?${year}(?![0-9])`,
-      `^\\D*(\\d\\d?\\D+)?(?<![a-z])Y?${year}(H[12])?([^a-z\\d]\\D*\\d{0,2})?$`,
+      `^\\D*(\\d\\d?\\D+)?(?<![a-z])Y?${year}(H[12])?([^a-z\\d]\\D*(\\d\\d?\\D*)?)?$`,
     ),
     367 * day,
   ],
@@ -89,9 +89,9 @@ const schedules = [
 /** A command, a variable or a format that no shell, template or `date` has replaced. */
 const unexpanded = [
   /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`/,
-  // After other text, a single word may be data, as in `invoice-17:$USD`.
-  /^\$[A-Z_]{2,20}$|(^|[-_:/. ])\$[A-Z]+(_[A-Z]+)+$/,
-  /(^|[-_:/. ])\$(date|time|datetime|timestamp|now|period|hour|day|today|week|month|year)([-_:/. ]\D{1,20})?$/i,
+  // After other text, a single word may be data, as in `invoice-17:$USD`. Beside a date or an id, so may `$BTC_USD`.
+  /^\$[A-Z_]{2,20}$|^(?!.*\d{3})(.*[-_:/. ])?\$[A-Z]+(_[A-Z]+)+$/,
+  /(^|[-_:/. ])\$(date|time|datetime|timestamp|now|period|hour|day|today|yesterday|week|month|year)([-_:/. ]\D{1,20})?$/i,
   /%(date|time)%/i,
   /(^|[-+ ])(\\?%[A-Za-z][-_:/. T]?)+$/,
 ];
