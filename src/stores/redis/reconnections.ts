@@ -21,7 +21,8 @@ function listenerFor(
     const callbacks = new Callbacks();
     const listener = (subject: unknown) => counts(subject) && callbacks.callAll();
     for (const event of events) emitter.on(event, listener);
-    byListener.set(listener, callbacks);
+    // A tracer may have wrapped the listener.
+    byListener.set(emitter.listeners(events[0]).at(-1) ?? listener, callbacks);
     return callbacks;
   };
   return (client, callback) => {

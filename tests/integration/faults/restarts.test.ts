@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, test } from 'node:test';
+import { ROOT_CONTEXT } from '@opentelemetry/api';
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { acquire, type Lease, type LockStore, lead, subscribe } from 'dlock-js';
 import { IoredisStore } from 'dlock-js/ioredis';
 import { openStore } from 'dlock-js/open';
@@ -182,6 +184,16 @@ test('node-redis still tells the application of errors after a lease, and wrappe
   await server.restart();
   await eventually('the lease is lost', () => signal.aborted, 60_000);
   assert.ok(errors > 0);
+});
+
+test('a client whose listeners OpenTelemetry wraps gets only one', async () => {
+  await using server = await startRedis();
+  await using opened = await connected(clients['node-redis 6'](server.url));
+  new AsyncLocalStorageContextManager().bind(ROOT_CONTEXT, opened.client);
+  const before = opened.client.listenerCount('ready');
+  const store = opened.createStore();
+  for (let request = 0; request < 3; request++) await (await acquire(store, 'import')).release();
+  assert.equal(opened.client.listenerCount('ready'), before + 1);
 });
 
 describe('two leaders do not overlap after a restart', { concurrency: 2 }, () => {

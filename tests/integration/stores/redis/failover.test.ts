@@ -171,6 +171,22 @@ describe('the old master becomes a replica', { concurrency: 4 }, () => {
     assert.equal(connections.match(/cmd=eval/g)?.length, 1);
   });
 
+  test('node-redis: a Proxy that also wraps the members of the client moves to the new master', async () => {
+    await using pair = await startPair();
+    await using opened = await connected(clients['node-redis 6'](pair.url));
+    const wrap = <T extends object>(object: T): T =>
+      new Proxy(object, {
+        get(target, key) {
+          const value = Reflect.get(target, key);
+          if (typeof value === 'function') return value.bind(target);
+          return value && typeof value === 'object' ? wrap(value) : value;
+        },
+      });
+    const store = new RedisStore(wrap(opened.client as never));
+    await pair.failOver();
+    assert.ok(await isFree(store, 'import'));
+  });
+
   test('node-redis: if the server does not name the database, the client itself reconnects', async () => {
     await using pair = await startPair();
     await command(pair.oldPort, 'ACL', 'SETUSER', 'default', '-client');
