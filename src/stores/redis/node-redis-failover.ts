@@ -98,10 +98,8 @@ const failovers = new WeakMap<object, Failover>();
 /** Returns the client's only `Failover`, so that all stores of the client and its wrappers share one duplicate. */
 export function failoverOf(wrapper: object): Failover {
   const client = unwrapped(wrapper);
-  // A Proxy may return a new object each time that it is unwrapped.
-  const failover =
-    failovers.get(wrapper) ?? failovers.get(client) ?? new Failover(client as Client | Pool);
-  failovers.set(client, failover).set(wrapper, failover);
+  const failover = failovers.get(client) ?? new Failover(client as Client | Pool);
+  failovers.set(client, failover);
   return failover;
 }
 

@@ -38,7 +38,9 @@ function listenerFor(
 
 /** The object behind a client of node-redis 5 or 6, and behind all its wrappers, such as that of `withAbortSignal`. */
 export function unwrapped(client: object): object {
-  return Object(client)._self ?? client;
+  const inner = Object(client)._self ?? client;
+  // A Proxy that wraps each member binds methods to its target, so `valueOf` returns that target.
+  return inner.valueOf?.() ?? inner;
 }
 
 /** The client, unless the application's own `off` or `once` has left it with a table that gets no events. */

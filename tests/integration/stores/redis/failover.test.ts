@@ -187,6 +187,25 @@ describe('the old master becomes a replica', { concurrency: 4 }, () => {
     assert.ok(await isFree(store, 'import'));
   });
 
+  test('node-redis: the clients behind one Proxy do not share a duplicate', async () => {
+    await using pair = await startPair();
+    await using otherServer = await startPeer();
+    await using first = await connected(clients['node-redis 6'](pair.url));
+    await using second = await connected(clients['node-redis 6'](otherServer.url));
+    let tenant = first.client;
+    const proxy = new Proxy({} as never, {
+      get(_, key) {
+        const value = Reflect.get(tenant, key);
+        return typeof value === 'function' ? value.bind(tenant) : value;
+      },
+    });
+    await second.createStore().acquire('import', thief, 120_000);
+    await pair.failOver();
+    assert.ok(await isFree(new RedisStore(proxy), 'import'));
+    tenant = second.client;
+    assert.equal(await tryAcquire(new RedisStore(proxy), 'import'), null);
+  });
+
   test('node-redis: if the server does not name the database, the client itself reconnects', async () => {
     await using pair = await startPair();
     await command(pair.oldPort, 'ACL', 'SETUSER', 'default', '-client');
