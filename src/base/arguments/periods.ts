@@ -89,8 +89,8 @@ const schedules = [
 /** A command, a variable or a format that no shell, template or `date` has replaced. */
 const unexpanded = [
   /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`/,
-  // After other text, a single word may be data, as in `invoice-17:$USD`. Beside a date or an id, so may `$BTC_USD`.
-  /^\$[A-Z_]{2,20}$|^(?!.*\d{3})(.*[-_:/. ])?\$[A-Z]+(_[A-Z]+)+$/,
+  // After other text, a single word may be data, as in `invoice-17:$USD`. Beside a date or a timestamp, so may `$BTC_USD`.
+  /^\$[A-Z_]{2,20}$|^(?!.*(20\d\d|\d{10}))(.*[-_:/. ])?\$[A-Z]+(_[A-Z]+)+$/,
   /(^|[-_:/. ])\$(date|time|datetime|timestamp|now|period|hour|day|today|yesterday|week|month|year)([-_:/. ]\D{1,20})?$/i,
   /%(date|time)%/i,
   /(^|[-+ ])(\\?%[A-Za-z][-_:/. T]?)+$/,

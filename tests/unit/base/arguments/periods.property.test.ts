@@ -53,6 +53,7 @@ test('the remains of a failed substitution are a mistake', () => {
     'job:$CI_PIPELINE_ID',
     's3-backup-$BUILD_ID',
     '$timestamp',
+    'tenant123:$RUN_DATE',
     'backup-$YESTERDAY',
     '$DATE-backup',
     '%DATE%',
