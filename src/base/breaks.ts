@@ -11,7 +11,7 @@ export class Breaks {
   readonly #callbacks: Callbacks;
   #hasAnswered = false;
 
-  /** @param listen finds the breaks. It is stopped when there are no callbacks, or the client would keep this object alive. */
+  /** @param listen finds the breaks. It stops with the last callback, so that the client does not keep this object alive. */
   constructor(listen?: OnBreak) {
     this.#callbacks = new Callbacks(listen && (() => listen(this.report)));
   }

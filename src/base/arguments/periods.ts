@@ -11,12 +11,12 @@ const day = 24 * hour;
 
 /** The parts of a date. A colon is no separator, since it usually sets an id apart. */
 const year = '(?<![0-9])20[0-9]{2}';
-const month = '(0[1-9]|1[0-2])';
-const anyMonth = '(0?[1-9]|1[0-2])';
-const anyDay = '(0?[1-9]|[12][0-9]|3[01])(?![0-9])';
+const month = '(0?[1-9]|1[0-2])';
+const twoDigitMonth = '(0[1-9]|1[0-2])';
+const dayOfMonth = '(0?[1-9]|[12][0-9]|3[01])(?![0-9])';
 const dash = '[^a-z0-9:]{1,2}';
 const wordEnd = '(?![a-z0-9])';
-const date = `(${year}(${dash}${anyDay}){2}|${year}${month}[0-3][0-9]|(${anyDay}[-/.]){2}${year})`;
+const date = `(${year}(${dash}${dayOfMonth}){2}|${year}${twoDigitMonth}[0-3][0-9]|(${dayOfMonth}[-/.]){2}${year})`;
 
 const pattern = (...forms: string[]) => new RegExp(forms.join('|'), 'iu');
 
@@ -27,11 +27,11 @@ const timeOfDay = pattern(`${date}T[0-9]`, `${year},? [0-9]{1,2}:[0-9]{2}`, `${d
 const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
   // 2026-Q4, Q4 2026
   [pattern(`${year}(${dash})?Q[1-4]${wordEnd}`, `Q[1-4]${dash}${year}${wordEnd}`), 93 * day],
-  // 2026-11, 202611. A further number is a day only after the same separator, or after a word for "month".
+  // 2026-11, 202611. A further number is a day only after the same separator, or after a letter, as in 11月24日.
   [
     pattern(
-      `${year}(?<dash>${dash})${anyMonth}${wordEnd}(?!(\\k<dash>|\\p{L} ?)${anyDay})`,
-      `${year}${month}${wordEnd}`,
+      `${year}(?<dash>${dash})${month}${wordEnd}(?!(\\k<dash>|\\p{L} ?)${dayOfMonth})`,
+      `${year}${twoDigitMonth}${wordEnd}`,
     ),
     32 * day,
   ],

@@ -36,10 +36,10 @@ function listenerFor(
   };
 }
 
-/** The object behind a client of node-redis 5 or 6, and behind all its wrappers, such as that of `withAbortSignal`. */
+/** The object that a client shares with its wrappers, such as a Proxy or the result of node-redis's `withAbortSignal`. */
 export function unwrapped(client: object): object {
   const inner = Object(client)._self ?? client;
-  // A Proxy that wraps each member binds methods to its target, so `valueOf` returns that target.
+  // If a Proxy binds methods to its target, `valueOf` returns that target.
   return inner.valueOf?.() ?? inner;
 }
 

@@ -104,7 +104,7 @@ Object.assign(setUps, {
     stack.defer(() => pool.destroy());
     return { restart, store: new RedisStore(pool, options) };
   },
-  async 'node-redis, after the application has awaited its event ready'(stack) {
+  async 'node-redis, after the application has awaited its ready event'(stack) {
     const { url, restart } = await startAlone(stack);
     const client = redis6.createClient({ url });
     stack.defer(() => client.destroy());
@@ -112,7 +112,7 @@ Object.assign(setUps, {
     await Promise.all([client.connect(), once(client, 'ready')]);
     return { restart, store: new RedisStore(client.on('error', ignore), options) };
   },
-  async 'ioredis, after the application has removed all listeners for ready'(stack) {
+  async 'ioredis, after the application has removed all ready listeners'(stack) {
     const { url, restart } = await startAlone(stack);
     const { client, createStore } = stack.use(await connected(clients['ioredis 6'](url)));
     const store = createStore(options);
