@@ -38,9 +38,11 @@ function listenerFor(
 
 /** The object that a client shares with its wrappers, such as a Proxy or the result of node-redis's `withAbortSignal`. */
 export function unwrapped(client: object): object {
-  const inner = Object(client)._self ?? client;
   // If a Proxy binds methods to its target, `valueOf` returns that target.
-  return inner.valueOf?.() ?? inner;
+  const find = () => (Object(client)._self ?? client).valueOf?.();
+  const inner = find();
+  // A Proxy that wraps results returns a new object each time, which identifies nothing.
+  return Object(inner) === inner && inner === find() ? inner : client;
 }
 
 /** The client, unless the application's own `off` or `once` has left it with a table that gets no events. */

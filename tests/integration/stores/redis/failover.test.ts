@@ -171,21 +171,25 @@ describe('the old master becomes a replica', { concurrency: 4 }, () => {
     assert.equal(connections.match(/cmd=eval/g)?.length, 1);
   });
 
-  test('node-redis: a Proxy that also wraps the members of the client moves to the new master', async () => {
-    await using pair = await startPair();
-    await using opened = await connected(clients['node-redis 6'](pair.url));
-    const wrap = <T extends object>(object: T): T =>
-      new Proxy(object, {
-        get(target, key) {
+  for (const parts of ['members', 'members and results']) {
+    test(`node-redis: a Proxy that also wraps ${parts} moves to the new master`, async () => {
+      await using pair = await startPair();
+      await using opened = await connected(clients['node-redis 6'](pair.url));
+      const wrap = (object: unknown): unknown => {
+        if (!object || typeof object !== 'object' || object instanceof Promise) return object;
+        const get = (target: object, key: PropertyKey) => {
           const value = Reflect.get(target, key);
-          if (typeof value === 'function') return value.bind(target);
-          return value && typeof value === 'object' ? wrap(value) : value;
-        },
-      });
-    const store = new RedisStore(wrap(opened.client as never));
-    await pair.failOver();
-    assert.ok(await isFree(store, 'import'));
-  });
+          if (typeof value !== 'function') return wrap(value);
+          const method = value.bind(target);
+          return parts === 'members' ? method : (...args: unknown[]) => wrap(method(...args));
+        };
+        return new Proxy(object, { get });
+      };
+      const store = new RedisStore(wrap(opened.client) as never);
+      await pair.failOver();
+      assert.ok(await isFree(store, 'import'));
+    });
+  }
 
   test('node-redis: the clients behind one Proxy do not share a duplicate', async () => {
     await using pair = await startPair();
