@@ -90,7 +90,7 @@ const schedules = [
 const unexpanded = [
   /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`/,
   // After other text, a single word may be data, as in `invoice-17:$USD`. Beside a date or a timestamp, so may `$BTC_USD`.
-  /^\$[A-Z_]{2,20}$|^(?!.*(20\d\d|\d{10}))(.*[-_:/. ])?\$[A-Z]+(_[A-Z]+)+$/,
+  /^\$[A-Z_]{2,20}$|^(?!.*(20\d\d|\d{6}))(.*[-_:/. ])?\$[A-Z]+(_[A-Z]+)+$/,
   /(^|[-_:/. ])\$(date|time|datetime|timestamp|now|period|hour|day|today|yesterday|week|month|year)([-_:/. ]\D{1,20})?$/i,
   /%(date|time)%/i,
   /(^|[-+ ])(\\?%[A-Za-z][-_:/. T]?)+$/,

@@ -81,6 +81,7 @@ test('an id is no mistake, even if it looks a little like one', () => {
     'resize:$LATEST',
     '2026-11-24:$BTC_USD',
     '1795496400:$BTC_USD',
+    '498611:$BTC_USD',
     '$Day-1l0raoZnm60CBwAVgqbZqoO_mYU81xysh1u7XcJ',
     'every day 2026-11-24',
     'every user 42',
