@@ -75,17 +75,6 @@ export function saysClosed(error: unknown): boolean {
   }
 }
 
-const refusedMark = Symbol.for('dlock-js.refused');
-
-/** The error of a request that a store has answered without any effect, because its set-up is unsafe. */
-export function refusedSetUp(message: string): Error {
-  return Object.defineProperty(new Error(message), refusedMark, { value: true });
-}
-
-export function isRefusedSetUp(error: unknown): boolean {
-  return refusedMark in Object(error);
-}
-
 /** A request to a store. */
 export type Operation = 'acquire' | 'extend' | 'release';
 

@@ -1,6 +1,6 @@
 /** Refuses a server that may evict held locks. The script of an attempt reads the policy, so this costs no request. */
 import { trialName } from '../../base/arguments/names.js';
-import { refusedSetUp } from '../../base/errors/errors.js';
+import { refusedSetUp } from '../../base/errors/set-up.js';
 import { clock } from '../../base/time/clock.js';
 import { doneToken } from '../../base/token-format.js';
 
@@ -51,9 +51,10 @@ export class EvictionCheck {
     const [, policy] = /^evicts (\S+)$/.exec(`${reply}`) ?? [];
     if (policy) {
       this.#passed.clear();
-      throw refusedSetUp(
+      const error = new Error(
         `Redis has maxmemory-policy ${policy}, so it evicts held locks when its memory is full, and a lock can get two holders. Set maxmemory-policy to noeviction, on this server or on a separate one for the locks. Or accept the risk: give the store the option allowEviction: true, or add allowEviction=true to the parameters of its URL`,
       );
+      throw refusedSetUp('eviction', error);
     }
     if (this.#passed.size < enoughLocks) this.#passed.add(name);
     return reply;
