@@ -16,7 +16,9 @@ export class EtcdError extends Error {
 }
 
 /** Status codes of gRPC. */
-export const [invalidArgument, notFound, unavailable, unauthenticated] = [3, 5, 14, 16];
+export const [invalidArgument, notFound, permissionDenied, unavailable, unauthenticated] = [
+  3, 5, 7, 14, 16,
+];
 
 /** Returns undefined for anything but a JSON object. */
 export function parse(text: string): Json | undefined {

@@ -33,7 +33,7 @@ export class HttpConnection implements PooledConnection {
   }
 
   /** Checks the connection by asking for the version. etcd answers that without a login or a leader. */
-  ping(): Promise<unknown> {
+  ping(): Promise<HttpResponse> {
     return responseTo(begin(`${this.#origin}/version`, { agent: this.#agent }).end());
   }
 

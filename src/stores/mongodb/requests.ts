@@ -3,8 +3,9 @@
  */
 
 import { reasonOf } from '../../base/errors/errors.js';
-import { warnOnce } from '../../base/errors/warnings.js';
+import { shown } from '../../base/errors/shown.js';
 import { abortAfter } from '../shared/abort-after.js';
+import { noTransaction } from '../shared/no-transaction.js';
 import { unexpected } from '../shared/replies.js';
 import type { MongoCollection } from './collection.js';
 import type { LockDocument } from './document.js';
@@ -116,6 +117,11 @@ export class Requests {
     // If the client has repeated the request, the server returns the saved document, without the projection.
     if (!('now' in Object(lock))) lock = await ask();
     if (!(Object(lock).now instanceof Date)) throw unexpected(lock);
+    if (Object(lock)._id !== _id) {
+      throw new Error(
+        `the collation of the collection takes this name for ${shown(Object(lock)._id)}, so the two would be one lock. Give the locks a collection without a collation`,
+      );
+    }
     return lock as LockDocument & { now: Date };
   }
 
@@ -133,13 +139,9 @@ export class Requests {
   }
 
   /** Updates in a transaction of the application, which has its own write concern and time limit. */
-  updateIn(session: object, filter: object, change: object): Promise<unknown> {
-    if (!Object(session).inTransaction?.()) {
-      warnOnce(
-        'The session for recordIn is missing or in no transaction, so the period stays done even if the results are rolled back. Call run.recordIn(store.transactionOf(session)) inside the transaction, with its session',
-        'DLOCK_NO_TRANSACTION',
-      );
-    }
+  async updateIn(session: object, filter: object, change: object): Promise<unknown> {
+    if (!Object(session).inTransaction?.())
+      throw noTransaction('call it inside the transaction, and pass its session to transactionOf');
     return this.#collection
       .updateOne(filter, change, { ...plainValues, session })
       .catch(throwWithoutTokens);

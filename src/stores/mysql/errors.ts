@@ -19,6 +19,9 @@ const denied = 1142;
 /** A column does not exist, or the user has no privilege for it. */
 const unusableColumn: readonly unknown[] = [1054, 1143];
 
+/** The server or a proxy does not allow a statement (1044, 1142, 1143), or does not understand it. */
+const unsupported: readonly unknown[] = [1044, denied, 1143, 1064, 1105, 1109, 1235];
+
 /** The most times that a statement is sent if the server keeps rolling it back. */
 const maxSends = 10;
 
@@ -27,6 +30,9 @@ export const isRowLocked = (error: unknown) => rowLocked.includes(errnoOf(error)
 export const isDenied = (error: unknown) => errnoOf(error) === denied;
 export const isTableMissing = (error: unknown) => errnoOf(error) === noSuchTable;
 export const lacksColumn = (error: unknown) => unusableColumn.includes(errnoOf(error));
+export const isUnsupported = (error: unknown) => unsupported.includes(errnoOf(error));
+export const lacksSavepoint = (error: unknown) => errnoOf(error) === 1305;
+export const isRefusedInTransaction = (error: unknown) => errnoOf(error) === 1568;
 export const isReadOnly = (error: unknown) => readOnly.includes(errnoOf(error));
 
 /** Whether the error is about a row or the table, so that a new connection would not help. */

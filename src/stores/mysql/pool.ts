@@ -1,4 +1,5 @@
 /** Sends statements through the application's pool of mysql2 or mariadb, and replaces connections that fail. */
+import { faultOf } from '../../base/errors/set-up.js';
 import { clock } from '../../base/time/clock.js';
 import { within } from '../../base/time/time-limit.js';
 import type { Query } from '../../store.js';
@@ -72,6 +73,8 @@ export function accessToPool<Client>(
    * the server and the pool busy.
    */
   const shouldReplace = (error: unknown) => {
+    // Closing the connection would roll back what the application has written.
+    if (faultOf(error) === 'uncommitted') return false;
     if (isReadOnly(error) || !isAnswer(error)) return true;
     if (isAboutTable(error) || clock.monotonic() < replaceAt) return false;
     replaceAt = clock.monotonic() + replacementPause;

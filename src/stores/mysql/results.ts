@@ -9,14 +9,9 @@ export function valuesOf(answer: unknown): string[] {
   });
 }
 
-/**
- * Whether the statement has left a transaction open. mysql2 has the server's status in the result of a write, which
- * some query builders pass on. mariadb has it in the connection.
- */
-export function isUncommitted(answer: unknown, connection?: object): boolean {
-  const inTransaction = 1;
-  const status = headerOf(answer).serverStatus ?? Object(connection).info?.status;
-  return (Number(status) & inTransaction) !== 0;
+/** The flags of the server's status. mysql2 has them in the result of a write, which some query builders pass on. */
+export function statusOf(answer: unknown): unknown {
+  return headerOf(answer).serverStatus;
 }
 
 /** mysql2, and Knex and Drizzle over it, return the result of a write in an array. */

@@ -11,8 +11,12 @@ import {
   throughFunction,
   unpooledExecutor,
 } from '../shared/sql/connections.js';
-import { uncommittedWarning } from '../shared/sql/uncommitted.js';
-import { isInTransaction } from './borrow.js';
+import {
+  keepOutOfTransactions,
+  uncommitted,
+  uncommittedWarning,
+} from '../shared/sql/uncommitted.js';
+import { endEachTransaction, isInTransaction } from './borrow.js';
 import type {
   PGliteClient,
   PgClient,
@@ -27,6 +31,7 @@ import { type PgPool, throughPgPool } from './pg-pool.js';
 import { throughPostgresJs } from './postgres-js.js';
 import { type PgSender, preparing } from './prepared.js';
 import type { OpenListener } from './session.js';
+import { joinsTransaction } from './transactions.js';
 
 export interface PostgresAccess extends Access<PostgresQuery> {
   /** Undefined: the client cannot receive notifications, and waiting processes poll. */
@@ -35,12 +40,14 @@ export interface PostgresAccess extends Access<PostgresQuery> {
   readonly usesOneDatabase: boolean;
   /** Whether the client has ever been connected. Absent, or returns undefined, if the client does not tell. */
   isConnected?(): boolean | undefined;
+  /** Rejects if the next statement would join a transaction. Only a query function needs a request for that. */
+  readonly beforeGrant?: () => Promise<void>;
 }
 
 /**
  * @param timeout the longest wait for one answer, in milliseconds.
  * @param createListener creates the connection for notifications. Default: a connection like those of the client.
- * @param warn is called if a connection is in a transaction of the application.
+ * @param warn is called if the store uses or passes over a connection in a transaction of the application.
  * @throws TypeError for an unsupported client.
  */
 export function accessTo(
@@ -71,7 +78,10 @@ function accessOf(
   if (!library && typeof client === 'function') {
     const ask = throughFunction(client as PostgresQuery, deadAfter(timeout));
     const access = unpooledExecutor(ask, isReadOnly, pool);
-    return { ...access, openListener: undefined, usesOneDatabase: false };
+    const beforeGrant = async () => {
+      if (await joinsTransaction(ask)) throw uncommitted(keepOutOfTransactions);
+    };
+    return { ...access, beforeGrant, openListener: undefined, usesOneDatabase: false };
   }
   throw new TypeError(
     `PostgresStore needs a client of pg, postgres or PGlite, or a function (text, values) that queries, not ${clientShown(client, library)}`,
@@ -80,11 +90,7 @@ function accessOf(
 
 const pool = 'a pool of pg';
 
-const newWarning = () =>
-  uncommittedWarning(
-    'PostgresStore',
-    'Make sure that each BEGIN is followed by COMMIT or ROLLBACK before the store gets the connection, or give the store a pool of its own. Do not send BEGIN by pool.query, since the COMMIT can then reach another connection',
-  );
+const newWarning = () => uncommittedWarning('PostgresStore', endEachTransaction);
 
 const accesses = {
   pg(client: PgClient, timeout: number, warn: () => void): PostgresAccess {

@@ -5,6 +5,12 @@ export const rolledBack: ReadonlySet<string> = new Set(['40001', '40P01']);
 
 export const noSuchTable = '42P01';
 
+/** No unique index fits the ON CONFLICT of a statement. */
+export const noUniqueKey = '42P10';
+
+/** A cast has failed, by which a statement refuses a table without time zones. */
+export const invalidText = '22P02';
+
 /** The server has waited for a locked row, or table, for as long as `lock_timeout` allows. */
 export const isRowLocked = (error: unknown) => sqlStateOf(error) === '55P03';
 
@@ -17,7 +23,9 @@ export const isClientEnded = (error: unknown) => Object(error).code === 'CONNECT
 /** Whether the error is about a row or the table, so that a new connection would not help. */
 export function isAboutTable(error: unknown): boolean {
   const state = sqlStateOf(error) ?? '';
-  return isRowLocked(error) || rolledBack.has(state) || state === noSuchTable;
+  return (
+    isRowLocked(error) || [...rolledBack, noSuchTable, noUniqueKey, invalidText].includes(state)
+  );
 }
 
 /** Whether the server has answered with this error of pg, and keeps the connection. */

@@ -1,17 +1,28 @@
 /** Runs the statements on the table of the locks. */
+import { reasonOf } from '../../base/errors/errors.js';
+import { refusedSetUp } from '../../base/errors/set-up.js';
 import { clock, pause } from '../../base/time/clock.js';
 import { spread } from '../../base/time/pauses.js';
 import type { Query } from '../../store.js';
+import { noTransaction, useTheTransaction } from '../shared/no-transaction.js';
 import { LockedRows } from '../shared/sql/locked-rows.js';
 import { columnOf, rowsOf } from '../shared/sql/rows.js';
-import type { PostgresQuery } from './clients.js';
-import { isRowLocked, noSuchTable, rolledBack, sqlStateOf } from './errors.js';
+import type { PostgresAccess } from './access.js';
+import {
+  invalidText,
+  isRowLocked,
+  noSuchTable,
+  noUniqueKey,
+  rolledBack,
+  sqlStateOf,
+} from './errors.js';
 import { acquireQueued, readPlace, releaseQueued } from './queue-statements.js';
 import { createTable, quotedTable } from './schema.js';
 import {
   acquire,
   extend,
   findLocker,
+  noTimeZone,
   notify,
   pass,
   relay,
@@ -20,6 +31,9 @@ import {
   sweep,
   watch,
 } from './statements.js';
+import { markTransaction } from './transactions.js';
+
+type Access = Pick<PostgresAccess, 'query' | 'beforeGrant'>;
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -43,6 +57,9 @@ type Operation = keyof typeof statements;
 /** The operations that concern no single lock. All others take the key of a lock as their first value. */
 const keyless: readonly Operation[] = ['notify', 'sweep'];
 
+/** The operations that begin or lengthen a lease. */
+const granting: readonly Operation[] = ['acquire', 'acquireQueued', 'extend', 'relay'];
+
 /**
  * How often a rolled-back statement is sent between two pauses. With a pause each time, other statements would keep
  * overtaking it.
@@ -58,7 +75,7 @@ const rowWaitBeside = (waiting: number) => Math.max(25, Math.round(250 / Math.ma
 
 export class Table {
   readonly lockedRows: LockedRows;
-  readonly #query: PostgresQuery;
+  readonly #access: Access;
   readonly #name: string;
   /** The time limit for each operation, in milliseconds. */
   readonly #timeout: number;
@@ -67,8 +84,8 @@ export class Table {
   #starvedAt = -Infinity;
 
   /** @throws TypeError or RangeError for an invalid name. */
-  constructor(query: PostgresQuery, name: string, timeout: number) {
-    this.#query = query;
+  constructor(access: Access, name: string, timeout: number) {
+    this.#access = access;
     this.#name = quotedTable('PostgresStore', name);
     this.#timeout = timeout;
     this.lockedRows = new LockedRows(isRowLocked, timeout, rowWaitBeside(0));
@@ -87,6 +104,8 @@ export class Table {
    */
   async run(operation: Operation, ...values: string[]): Promise<readonly Row[]> {
     const end = clock.monotonic() + this.#timeout;
+    const { beforeGrant } = this.#access;
+    if (beforeGrant && granting.includes(operation)) await beforeGrant();
     const send = this.#sender(operation, values);
     for (let sends = 1; ; sends++) {
       try {
@@ -103,14 +122,31 @@ export class Table {
   #throwUnlessRolledBack(error: unknown): void {
     const state = sqlStateOf(error) ?? '';
     if (state === noSuchTable) throw this.#missing(error);
+    if (state === noUniqueKey)
+      throw this.#unfit('has no unique index on key alone. Make key its primary key', error);
+    if (state === invalidText && reasonOf(error).includes(noTimeZone)) {
+      const fault =
+        'has the type timestamp, so sessions in different time zones would get the same lock. Change its columns ends and awaited to timestamptz';
+      throw this.#unfit(fault, error);
+    }
     if (!rolledBack.has(state)) throw error;
+  }
+
+  #unfit(fault: string, cause: unknown): Error {
+    const error = new Error(`the table ${this.#name} ${fault}`, { cause });
+    return refusedSetUp('table-definition', error);
   }
 
   /**
    * Passes a lock to another token in a transaction of the caller, through `query`, which may return rows in any form.
+   *
+   * @throws TypeError if `query` sends its statements in no transaction, or each in another one.
    */
   async pass(query: Query, ...values: string[]): Promise<boolean> {
-    return columnOf(await query(pass(this.#name), values)).length === 1;
+    await query(markTransaction, []);
+    const outcome = String(columnOf(await query(pass(this.#name), values))[0]);
+    if (outcome === 'outside') throw noTransaction(useTheTransaction);
+    return outcome === 'passed';
   }
 
   /**
@@ -140,7 +176,7 @@ export class Table {
 
   #send(operation: Operation, values: string[]): Promise<unknown> {
     const rowWait = Math.min(this.#timeout, rowWaitBeside(this.lockedRows.waiting));
-    return this.#query(this.#text(operation), [...values, `${rowWait}`]);
+    return this.#access.query(this.#text(operation), [...values, `${rowWait}`]);
   }
 
   #text(operation: Operation): string {

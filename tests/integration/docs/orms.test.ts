@@ -35,6 +35,7 @@ import {
 import { eventually, thief } from '../../../src/testing/fixture.js';
 import { openDatabase } from '../../support/mysql.js';
 import { temporaryDirectory } from '../../support/servers/directories.js';
+import { startPgBouncer } from '../../support/servers/pgbouncer.js';
 import { sharedPostgres } from '../../support/servers/postgres.js';
 import { rememberWarnings } from '../../support/warnings.js';
 import { mysqlRecipe, postgresRecipe, settingOf } from './orm-recipes.js';
@@ -78,6 +79,15 @@ async function openPostgres(): Promise<Database> {
     recipe: postgresRecipe,
     [Symbol.asyncDispose]: close,
   };
+}
+
+async function openPooled(): Promise<Database> {
+  const database = await openPostgres();
+  const url = new URL(database.url);
+  const bouncer = await startPgBouncer(Number(url.port));
+  url.port = `${bouncer.port}`;
+  const close = () => bouncer.stop().then(database[Symbol.asyncDispose]);
+  return { ...database, url: url.href, [Symbol.asyncDispose]: close };
 }
 
 async function openMysql(): Promise<Database> {
@@ -255,7 +265,9 @@ async function acrossDeployment({ url, store }: Database, deploy: () => Promise<
   return { runs, holders };
 }
 
-for (const [server, open] of Object.entries({ PostgreSQL: openPostgres, MySQL: openMysql })) {
+const servers = { PostgreSQL: openPostgres, PgBouncer: openPooled, MySQL: openMysql };
+
+for (const [server, open] of Object.entries(servers)) {
   for (const [library, openOrm] of Object.entries(orms)) {
     describe(`${server}, ${library}`, () => {
       test('a separate pool and openStore stay out of the transaction', async () => {
@@ -267,12 +279,15 @@ for (const [server, open] of Object.entries({ PostgreSQL: openPostgres, MySQL: o
         assert.equal(hasWarned(), false);
       });
 
-      test('a plain query function joins the transaction, and only MysqlStore warns', async () => {
+      test('a plain query function joins the transaction, and is refused', async () => {
         await using database = await open();
         await using orm = await openOrm(database);
-        assert.equal(await holdersAfterRollback(database, orm, orm.plain), 2);
-        // The results of Kysely, on which MikroORM runs, lack the status of the connection.
-        assert.equal(hasWarned(), server === 'MySQL' && openOrm !== openMikroOrm);
+        const refusal = { name: 'StoreError', message: /open transaction.*pool of its own/ };
+        await assert.rejects(
+          orm.transaction(() => tryAcquire(orm.plain, 'import')),
+          refusal,
+        );
+        await using _outside = await acquire(orm.plain, 'import');
       });
 
       // The recipe for TypeORM is the plain function.
@@ -356,6 +371,7 @@ for (const [server, open] of Object.entries({ PostgreSQL: openPostgres, MySQL: o
     assert.deepEqual(await report(false), { ran: false, reason: 'done' });
   });
 
+  if (open === openPooled) continue;
   describe(`${server}, schema tools`, () => {
     for (const [tool, update] of Object.entries(schemaTools)) {
       test(`${tool} drops the table by default`, async () => {

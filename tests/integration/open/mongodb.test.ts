@@ -64,12 +64,13 @@ test('a replica set', { skip }, async (t) => {
     });
   });
 
-  await t.test('recordIn warns if its session is in no transaction', async (t) => {
+  await t.test('recordIn refuses a session that is in no transaction', async () => {
     await using store = await openStore(server.url);
     await using session = client.startSession();
-    const { mock } = t.mock.method(process, 'emitWarning', () => {});
-    await once(store, 'report', 'today', (_, run) => run.recordIn(store.transactionOf(session)));
-    assert.ok(mock.calls.some((call) => Object(call.arguments[1]).code === 'DLOCK_NO_TRANSACTION'));
+    const outside = once(store, 'report', 'today', (_, run) =>
+      run.recordIn(store.transactionOf(session)),
+    );
+    await assert.rejects(outside, { name: 'TypeError', message: /pass its session/ });
   });
 });
 

@@ -1,8 +1,20 @@
 /**
- * The warning for a connection that is in a transaction of the application. The store does not refuse such a
- * connection, since applications wrap their tests in a transaction.
+ * What a store does about a transaction of the application on its connection. It refuses the request, unless the client
+ * has only that one connection: applications wrap their tests in a transaction in this way. Then it warns.
  */
+import { refusedSetUp } from '../../../base/errors/set-up.js';
 import { warn } from '../../../base/errors/warnings.js';
+
+/** @param mayHaveWritten true if the statement has run in the transaction. */
+export function uncommitted(remedy: string, mayHaveWritten = false): Error {
+  const cause =
+    "the store's connection is in an open transaction, whose rollback could give the lock a second holder";
+  return refusedSetUp('uncommitted', new Error(`${cause}. ${remedy}`), mayHaveWritten);
+}
+
+/** The remedy if the store has a query function. */
+export const keepOutOfTransactions =
+  "If your ORM puts the query function into its caller's transaction, give the store a pool of its own. Otherwise end each transaction before its connection returns to the pool";
 
 /** Returns a function that warns at its first call. */
 export function uncommittedWarning(store: string, remedy: string): () => void {

@@ -341,24 +341,25 @@ async function testMongodb(): Promise<void> {
       assert.equal((await results.findOne())?.results, 1);
     });
 
-    test('once: recordIn warns of a missing session, but only once', async (t) => {
-      const { mock } = t.mock.method(process, 'emitWarning', () => {});
-      const warnings = () =>
-        mock.calls.filter((call) => Object(call.arguments[1]).code === 'DLOCK_NO_TRANSACTION');
-      const record = (name: string, session: object) =>
-        once(store, name, '2026-11-24', (_lease, run) =>
-          run.recordIn(store.transactionOf(session)),
+    test('once: recordIn refuses a session that is missing or in no transaction', async () => {
+      await using idle = client.startSession();
+      for (const session of [undefined, idle]) {
+        const outside = once(store, 'outside', '2026-11-24', (_lease, run) =>
+          run.recordIn(store.transactionOf(session as never)),
         );
-      await client.withSession(async (session) => {
-        await once(store, 'inside', '2026-11-24', (_lease, run) =>
-          session.withTransaction(() => run.recordIn(store.transactionOf(session))),
-        );
-        assert.equal(warnings().length, 0);
-        assert.equal((await record('without', undefined as never)).ran, true);
-        assert.equal(warnings().length, 1);
-      });
-      assert.equal((await record('again', undefined as never)).ran, true);
-      assert.equal(warnings().length, 1);
+        await assert.rejects(outside, { name: 'TypeError', message: /pass its session/ });
+      }
+      assert.equal((await once(store, 'outside', '2026-11-24', () => {})).ran, true);
+    });
+
+    test('a collation that merges two names fails the later one', async () => {
+      const collation = { locale: 'en', strength: 2, numericOrdering: true };
+      const merging = new MongoStore(await client.db().createCollection('merging', { collation }));
+      const handle = (id: string) => once(merging, 'event', id, () => {});
+      assert.equal((await handle('evt_aB7')).ran, true);
+      for (const id of ['evt_Ab7', 'evt_aB07'])
+        await assert.rejects(handle(id), { name: 'StoreError', message: /without a collation/ });
+      assert.deepEqual(await handle('evt_aB7'), { ran: false, reason: 'done' });
     });
 
     test('once: a run that has lost its lease is not recorded', async () => {

@@ -161,7 +161,7 @@ describe('mysql: a client', () => {
   test('needs one round trip for each operation', async () => {
     let trips = 0;
     const counted = new MysqlStore((text, values) => {
-      trips += /DELETE|HEX\(id\)/.test(text) ? 0 : 1; // without the sweep
+      trips += /DELETE|HEX\(id\)|information_schema/.test(text) ? 0 : 1; // without the sweep and the first read
       return pool.query(text, values);
     });
     await passThrough(counted, 'trips', 0);

@@ -1,5 +1,7 @@
 /** `once` in MySQL and MariaDB, recorded in the same transaction as its results. */
-import { after } from 'node:test';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { once } from 'dlock-js';
 import { drizzle } from 'drizzle-orm/mysql2';
 import knex from 'knex';
 import { CompiledQuery, Kysely, MysqlDialect } from 'kysely';
@@ -20,7 +22,8 @@ const { store } = results;
 testRecording({
   url,
   results,
-  ask: async (statement) => (await pool.query(statement))[0] as Record<string, unknown>[],
+  ask: async (statement, values) =>
+    (await pool.query(statement, values))[0] as Record<string, unknown>[],
   losing: 'UPDATE dlock_locks SET ends = 1',
 });
 
@@ -40,6 +43,12 @@ const clients: Transactions = {
     await work((text, values) => connection.query(text, values));
     await connection.commit();
     await connection.end();
+  },
+  async 'mysql2, with prepared statements'(work) {
+    await using connection = await pool.getConnection();
+    await connection.beginTransaction();
+    await work((text, values) => connection.execute(text, values as never));
+    await connection.commit();
   },
   async Knex(work) {
     const builder = knex({ client: 'mysql2', connection: address });
@@ -63,3 +72,10 @@ const clients: Transactions = {
 };
 
 testTransactions(store, clients);
+
+test('a record through the prepared statements of a pool is refused', async () => {
+  const outside = once(store, 'prepared', 'first', (_lease, run) =>
+    run.recordIn((text, values) => pool.execute(text, values as never)),
+  );
+  await assert.rejects(outside, { name: 'TypeError', message: /instead of the pool/ });
+});

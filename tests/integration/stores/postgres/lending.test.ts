@@ -75,8 +75,8 @@ test('the store survives a session that ends while it passes over an open transa
   await using scene = await openPool();
   await scene.pool.query('BEGIN');
   scene.endSessionAt(login);
-  // As after a login that has failed, the store uses the only connection that it has, and warns.
-  assert.equal((await scene.store.acquire('passed over', thief, 1_000)).granted, true);
+  // As after a login that has failed, the store has no other connection.
+  await assert.rejects(scene.store.acquire('passed over', thief, 1_000), /open transaction/);
   await eventually('it warns', () => warnings.length > 0);
   await scene.pool.query('ROLLBACK');
 });

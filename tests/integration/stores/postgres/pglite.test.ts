@@ -111,13 +111,14 @@ describe('the client of a PostgresStore', () => {
       { cause: { code: '40001' } },
     ]) {
       let failures = 3;
-      const store = new PostgresStore(async () => {
-        if (failures-- > 0) throw Object.assign(new Error('undone'), error);
+      const store = new PostgresStore(async (_text, values) => {
+        if (values.length > 0 && failures-- > 0) throw Object.assign(new Error('undone'), error);
         return [row];
       });
       assert.deepEqual(await store.acquire('a', 't', 1_000), { granted: true, fence: 42 });
     }
-    const rollBack = async () => {
+    const rollBack = async (_text: string, values: string[]) => {
+      if (values.length === 0) return [];
       throw Object.assign(new Error('undone'), { code: '40001' });
     };
     const hopeless = new PostgresStore(rollBack, { timeout: 2_000 });

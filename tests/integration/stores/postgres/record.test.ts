@@ -1,14 +1,16 @@
 /** `once` in PostgreSQL, recorded in the same transaction as its results. */
 import { after } from 'node:test';
+import { openStore } from 'dlock-js/open';
 import { schema } from 'dlock-js/postgres';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import knex from 'knex';
 import { CompiledQuery, Kysely, PostgresDialect } from 'kysely';
-import { Pool } from 'pg';
+import { Client, Pool } from 'pg';
 import postgres from 'postgres';
 import { DataSource } from 'typeorm';
 import { createResults, openResults } from '../../../support/results.js';
-import { openSchema } from '../../../support/servers/postgres.js';
+import { startPgBouncer } from '../../../support/servers/pgbouncer.js';
+import { openSchema, startPostgres } from '../../../support/servers/postgres.js';
 import { type Transactions, testRecording, testTransactions } from '../shared/recording.js';
 
 const { pool, url, ...database } = await openSchema();
@@ -22,11 +24,11 @@ const { store } = results;
 testRecording({
   url,
   results,
-  ask: async (statement) => (await pool.query(statement)).rows,
+  ask: async (statement, values) => (await pool.query(statement, values)).rows,
   losing: `UPDATE dlock_locks SET token = ''`,
 });
 
-const clients: Transactions = {
+const clientsAt = (url: string): Transactions => ({
   async 'postgres.js'(work) {
     const sql = postgres(url);
     await sql.begin((transaction) =>
@@ -50,15 +52,26 @@ const clients: Transactions = {
     await builder.destroy();
   },
   async 'Drizzle, over the client of its transaction'(work) {
-    const client = await pool.connect();
+    const client = new Client(url);
+    await client.connect();
     await drizzle({ client }).transaction(() => work((text, values) => client.query(text, values)));
-    client.release();
+    await client.end();
   },
   async TypeORM(work) {
     const source = await new DataSource({ type: 'postgres', url }).initialize();
     await source.transaction((manager) => work((text, values) => manager.query(text, values)));
     await source.destroy();
   },
-};
+});
 
-testTransactions(store, clients);
+testTransactions(store, clientsAt(url));
+
+const server = await startPostgres();
+const bouncer = await startPgBouncer(server.port);
+const pooled = await openStore(bouncer.url);
+after(async () => {
+  await pooled.close();
+  await bouncer.stop();
+  await server.stop();
+});
+testTransactions(pooled, clientsAt(bouncer.url), ' behind PgBouncer');

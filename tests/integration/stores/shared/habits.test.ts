@@ -139,17 +139,13 @@ const table: Row[] = [
     (slip): Row => [slip, beside(slip), ['memcache-client'], /reply to another command/],
   ),
   ['an open transaction', rolledBack, ['pg pool'], 'avoided'],
-  [
-    'an open transaction',
-    rolledBack,
-    ['pg pool of one', 'pg client', 'mysql2 pool', 'mysql2 function'],
-    'warned',
-  ],
+  ['an open transaction', rolledBack, ['pg pool of one', 'pg client', 'mysql2 pool'], 'warned'],
+  ['an open transaction', rolledBack, ['mysql2 function'], /open transaction/],
   [
     'autocommit off',
     between('SET autocommit = 0', 'ROLLBACK'),
-    ['mysql2 pool', 'mariadb pool'],
-    'warned',
+    ['mysql2 pool', 'mariadb pool', 'mysql2 function'],
+    /autocommit/,
   ],
   [
     'autocommit off on the server',

@@ -20,7 +20,7 @@ export interface RecordingDatabase {
   readonly url: string;
   readonly results: Results;
   /** The rows of an answer. */
-  ask(statement: string): Promise<readonly Record<string, unknown>[]>;
+  ask(statement: string, values?: unknown[]): Promise<readonly Record<string, unknown>[]>;
   /** A statement after which no lock is held. */
   readonly losing: string;
 }
@@ -99,6 +99,24 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
     assert.ok((await once(store, job, period, importing(job))).ran);
   });
 
+  const mistakes: Record<string, Query> = {
+    'the pool': (text, values) => ask(text, values),
+    'a transaction of its own for each statement': async (...statement) => {
+      let answer: unknown;
+      await transaction(async ({ query }) => {
+        answer = await query(...statement);
+      });
+      return answer;
+    },
+  };
+  for (const [job, query] of Object.entries(mistakes)) {
+    test(`a record through ${job} is refused, and leaves the period free`, async () => {
+      const outside = once(store, job, period, (_lease, run) => run.recordIn(query));
+      await assert.rejects(outside, { name: 'TypeError', message: /instead of the pool/ });
+      assert.ok((await once(store, job, period, importing(job))).ran);
+    });
+  }
+
   test('a body that fails after its commit has still finished the period', async () => {
     const job = 'fails late';
     const failure = new Error('after the commit');
@@ -134,12 +152,13 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
     });
   });
 
-  test('the first statement of a record locks the row, so that no other process comes between', async () => {
+  test('the first statement on the table locks the row, so that no other process comes between', async () => {
     await store.acquire('row lock', 'holder', 60_000);
     await transaction(async ({ query }) => {
       const checked: Query = async (...statement) => {
         const answer = await query(...statement);
-        await assert.rejects(ask('SELECT fence FROM dlock_locks FOR UPDATE NOWAIT'), /lock/i);
+        if (statement[0].includes('dlock_locks'))
+          await assert.rejects(ask('SELECT fence FROM dlock_locks FOR UPDATE NOWAIT'), /lock/i);
         return answer;
       };
       assert.equal(await store.record?.(checked, 'row lock', 'holder', 'done', 60_000), true);
@@ -255,13 +274,13 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
 /** Runs `work` in a transaction of each client, by its name. */
 export type Transactions = Record<string, (work: (query: Query) => Promise<void>) => Promise<void>>;
 
-export function testTransactions(store: LockStore, transactions: Transactions): void {
-  describe('a run can record itself in a transaction of', () => {
+export function testTransactions(store: LockStore, transactions: Transactions, where = ''): void {
+  describe(`a run can record itself${where} in a transaction of`, () => {
     for (const [name, within] of Object.entries(transactions)) {
       test(name, async () => {
         const body = (_lease: unknown, run: Run) => within((query) => run.recordIn(query));
-        assert.ok((await once(store, name, period, body)).ran);
-        assert.deepEqual(await once(store, name, period, body), done);
+        assert.ok((await once(store, name + where, period, body)).ran);
+        assert.deepEqual(await once(store, name + where, period, body), done);
       });
     }
   });

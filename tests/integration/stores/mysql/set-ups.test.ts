@@ -1,0 +1,168 @@
+/** Tables and open transactions with which a lock on MySQL or MariaDB could get two holders. */
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { after, describe, test } from 'node:test';
+import { acquire, type Query, settled, tryAcquire } from 'dlock-js';
+import { MysqlStore, schema } from 'dlock-js/mysql';
+import { openStore } from 'dlock-js/open';
+import { CompiledQuery, Kysely, MysqlDialect } from 'kysely';
+import { createPool } from 'mysql2';
+import { openDatabase } from '../../../support/mysql.js';
+import { never } from '../../../support/scripted-store.js';
+
+const database = await openDatabase();
+after(() => database[Symbol.asyncDispose]());
+const { pool, url } = database;
+const witness = new MysqlStore(pool);
+const query: Query = (text, values) => pool.query(text, values);
+
+describe('the table', () => {
+  const faults: [what: string, change: string, repair: string, RegExp][] = [
+    [
+      'no key',
+      'ALTER TABLE T DROP PRIMARY KEY',
+      'ALTER TABLE T ADD UNIQUE (id)',
+      /Make id its primary key/,
+    ],
+    [
+      'a key of two columns',
+      'ALTER TABLE T DROP PRIMARY KEY, ADD PRIMARY KEY (id, holder)',
+      'ALTER TABLE T ADD UNIQUE (id)',
+      /key on id alone/,
+    ],
+    [
+      'a counter',
+      'ALTER TABLE T ADD n INT AUTO_INCREMENT UNIQUE',
+      'ALTER TABLE T DROP n',
+      /AUTO_INCREMENT/,
+    ],
+    [
+      'a trigger',
+      'CREATE TRIGGER touch BEFORE UPDATE ON T FOR EACH ROW SET @touched = 1',
+      'DROP TRIGGER touch',
+      /Drop that trigger/,
+    ],
+  ];
+  for (const [index, [what, change, repair, message]] of faults.entries()) {
+    test(`with ${what} is refused and stays empty, until it is repaired`, async () => {
+      const table = `changed${index}`;
+      await pool.query(schema(table));
+      await pool.query(change.replace(/\bT\b/, table));
+      await using opened = await openStore(`${url}?table=${table}`);
+      const stores = [opened, new MysqlStore(pool, { table }), new MysqlStore(query, { table })];
+      for (const store of stores)
+        await assert.rejects(tryAcquire(store, 'job'), { name: 'StoreError', message });
+      assert.deepEqual((await pool.query(`SELECT * FROM ${table}`))[0], []);
+      await pool.query(repair.replace(/\bT\b/, table));
+      for (const store of stores) assert.ok(await (await tryAcquire(store, 'job'))?.release());
+    });
+  }
+
+  test('is read once, also if many attempts begin together', async () => {
+    let reads = 0;
+    const counted: Query = (text, values) => {
+      if (text.includes('information_schema')) reads++;
+      return query(text, values);
+    };
+    const store = new MysqlStore(counted, { timeout: '1m' });
+    const take = () => acquire(store, randomUUID()).then((lease) => lease.release());
+    await Promise.all(Array.from({ length: 30 }, take));
+    await take();
+    assert.equal(reads, 1);
+  });
+
+  test('is read again if the first read hangs', async () => {
+    let requests = 0;
+    const store = new MysqlStore((...statement) => (requests++ ? query(...statement) : never));
+    void store.acquire('hangs', 'token', 1_000);
+    await using _lease = await acquire(store, 'beside');
+  });
+
+  test('may be a view, and the user may have privileges only for its columns', async (t) => {
+    await pool.query('CREATE VIEW seen AS SELECT * FROM dlock_locks');
+    await using _ofView = await acquire(new MysqlStore(pool, { table: 'seen' }), 'view');
+    const [username, columns] = [randomUUID().slice(0, 8), '(id, holder, ends, fence)'];
+    await pool.query(`CREATE USER '${username}'`);
+    t.after(() => pool.query(`DROP USER '${username}'`));
+    const rights = `SELECT ${columns}, INSERT ${columns}, UPDATE ${columns}`;
+    await pool.query(`GRANT ${rights} ON dlock_locks TO '${username}'`);
+    await using store = await openStore(Object.assign(new URL(url), { username }));
+    await using _ofUser = await acquire(store, 'columns');
+  });
+});
+
+const refusal = { name: 'StoreError', message: /open transaction.*pool of its own/ };
+
+test("a pool's connection in a transaction is refused before a write, and keeps that transaction", async () => {
+  await pool.query('CREATE TABLE orders (id int)');
+  const shared = database.connect();
+  const store = new MysqlStore(shared);
+  await using lease = await acquire(store, 'held');
+  await settled(store);
+  const leaked = await shared.getConnection();
+  await leaked.beginTransaction();
+  await leaked.query('INSERT INTO orders VALUES (1)');
+  leaked.release();
+  await assert.rejects(tryAcquire(store, 'free'), refusal);
+  await assert.rejects(lease.extend('1h'), refusal);
+  await using _other = await acquire(witness, 'free');
+  await leaked.commit();
+  assert.deepEqual((await pool.query('SELECT id FROM orders'))[0], [{ id: 1 }]);
+  await lease.extend();
+});
+
+test('a COMMIT that is on its way causes no refusal', async () => {
+  const shared = database.connect();
+  const connection = await shared.getConnection();
+  await connection.beginTransaction();
+  const committed = Promise.all([connection.query('DO SLEEP(0.1)'), connection.commit()]);
+  connection.release();
+  const { granted } = await new MysqlStore(shared).acquire('behind a commit', 'token', 60_000);
+  await committed;
+  assert.equal(granted, true);
+});
+
+/** Sends statements over one connection, in a transaction that `work` is called in. */
+type Within = <T>(work: (query: Query) => Promise<T>) => Promise<T>;
+
+const db = new Kysely({ dialect: new MysqlDialect({ pool: createPool(url) }) });
+after(() => db.destroy());
+
+const throughMysql2 =
+  (method: 'query' | 'execute'): Within =>
+  async (work) => {
+    await using connection = await pool.getConnection();
+    await connection.beginTransaction();
+    const done = work((text, values) => Object(connection)[method](text, values));
+    return await done.finally(() => connection.commit());
+  };
+const clients: Record<string, Within> = {
+  mysql2: throughMysql2('query'),
+  'mysql2 with prepared statements': throughMysql2('execute'),
+  "Kysely, whose results lack the server's status": (work) =>
+    db
+      .transaction()
+      .execute((trx) => work((text, values) => trx.executeQuery(CompiledQuery.raw(text, values)))),
+};
+
+for (const [client, within] of Object.entries(clients)) {
+  test(`${client}: a function in a transaction can neither take nor extend a lock`, async () => {
+    const name = randomUUID();
+    await witness.acquire(name, 'token', 60_000);
+    await within(async (query) => {
+      const store = new MysqlStore(query);
+      await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /open transaction/);
+      await assert.rejects(store.extend(name, 'token', 600_000), /open transaction/);
+      await assert.rejects(store.releaseAfter(name, 'token', 600_000), /open transaction/);
+    });
+  });
+
+  if (client.includes('prepared')) continue;
+  test(`${client}: a function may commit each statement in a transaction of its own`, async () => {
+    const store = new MysqlStore((...statement) => within((query) => query(...statement)));
+    await using _settled = { [Symbol.asyncDispose]: () => settled(store) };
+    await using lease = await acquire(store, randomUUID());
+    await lease.extend();
+    assert.equal(await tryAcquire(witness, lease.name), null);
+  });
+}
