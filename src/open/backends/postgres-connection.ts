@@ -2,8 +2,10 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { Client } from 'pg';
+import { refusedSetUp } from '../../base/errors/set-up.js';
 import { type CancellingClient, cancelStatement, isDirect } from '../../stores/postgres/cancel.js';
 import { isAnswer, isReadOnly, noSuchTable } from '../../stores/postgres/errors.js';
+import { aboutSecondTable, rivalsOf } from '../../stores/postgres/second-table.js';
 import type { Verdict } from '../../stores/shared/pool/connection.js';
 import type { PostgresLogin } from './postgres-login.js';
 import { closed, createSocket } from './sockets.js';
@@ -15,8 +17,20 @@ const createTableLock = 7_210_563_984_127;
 /** A prepared statement no longer fits the table (0A000), or the session's `search_path` has no schema (3F000). */
 const isAboutSession = (error: unknown) => ['0A000', '3F000'].includes(Object(error).code);
 
+/** The SQLSTATE of the error of `refuseSecondTable`. Its detail lists the schemas. */
+const secondTable = 'DLOCK';
+
+const refuseSecondTable = (table: string) => `DO $$
+DECLARE rivals text := ${rivalsOf(table)};
+BEGIN
+  IF rivals IS NOT NULL THEN
+    RAISE 'another schema has the table of the locks' USING ERRCODE = '${secondTable}', DETAIL = rivals;
+  END IF;
+END $$;`;
+
 export class PostgresConnection implements SqlConnection {
   readonly #login: PostgresLogin;
+  readonly #table: string;
   #socket!: Socket;
   #client!: Client;
   /** The client that carries a cancel request. */
@@ -24,8 +38,10 @@ export class PostgresConnection implements SqlConnection {
   #isDirect = false;
   #isDestroyed = false;
 
-  constructor(login: PostgresLogin) {
+  /** @param table a name that the store has accepted. */
+  constructor(login: PostgresLogin, table: string) {
     this.#login = login;
+    this.#table = table;
   }
 
   /**
@@ -61,9 +77,17 @@ export class PostgresConnection implements SqlConnection {
     return Object(error).code === noSuchTable;
   }
 
-  /** Both statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail. */
-  createTable(statement: string): Promise<unknown> {
-    return this.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${statement}`);
+  /** All statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail. */
+  async createTable(statement: string): Promise<void> {
+    const guard = refuseSecondTable(this.#table);
+    try {
+      await this.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${guard} ${statement}`);
+    } catch (cause) {
+      const { code, detail } = Object(cause);
+      if (code !== secondTable) throw cause;
+      const error = new MissingTable(aboutSecondTable(this.#table, detail), { cause });
+      throw refusedSetUp('table-missing', error);
+    }
   }
 
   async end(): Promise<void> {

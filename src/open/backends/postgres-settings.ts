@@ -67,6 +67,21 @@ function modeOf({ sslmode, ssl, sslaccept, sslrootcert, sslnegotiation }: Parame
   return isStrict && mode !== 'disable' ? 'verify-full' : mode;
 }
 
+/**
+ * Whether pg would check the certificate and the host name. Unlike psql, it does so for any URL that mentions TLS, unless
+ * the URL turns that off.
+ */
+export function isVerifiedByPg({ address, parameters }: StoreUrl): boolean {
+  const { sslmode, ssl, sslrootcert, sslcert, sslaccept, uselibpqcompat } = parameters;
+  const mode = modeOf(parameters);
+  const mentionsTls = mode !== 'prefer' || ssl === 'prefer' || sslmode || sslrootcert || sslcert;
+  const isTurnedOff =
+    ['disable', 'no-verify'].includes(mode) ||
+    sslaccept === 'accept_invalid_certs' ||
+    uselibpqcompat === 'true';
+  return !('path' in address) && Boolean(mentionsTls) && !isTurnedOff;
+}
+
 /** False means without TLS. */
 export type Ssl = ConnectionOptions | false;
 

@@ -55,13 +55,14 @@ function connectTimeoutOf({ parameters }: StoreUrl): number | undefined {
   throw new UsageError('the connect_timeout of the store must be a number of seconds');
 }
 
-/** The table is missing, and the server has refused to create it. */
+/** The table is missing, and could not be created, or must not be. */
 export class MissingTable extends UnusableStore {}
 
 async function createTable(connection: SqlConnection, statement: string): Promise<void> {
   try {
     await connection.createTable(statement);
   } catch (cause) {
+    if (cause instanceof MissingTable) throw cause;
     throw new MissingTable(
       `the table of the locks is missing, and could not be created (${reasonOf(cause)}); create it by: ${oneLine(statement)}`,
       { cause },

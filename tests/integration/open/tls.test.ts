@@ -4,6 +4,8 @@ import { chmod, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import tls from 'node:tls';
+import { checkStore } from 'dlock-js/check';
+import { openStore } from 'dlock-js/open';
 import { execa } from 'execa';
 import { Client } from 'pg';
 import { eventually } from '../../../src/testing/fixture.js';
@@ -122,6 +124,7 @@ test('PostgreSQL', async (t) => {
   const lines = [
     'host all postgres all trust',
     'host all worker all scram-sha-256',
+    'host all open all password',
     'hostssl all encrypted all trust',
     'hostnossl all plain all trust',
   ];
@@ -193,6 +196,32 @@ test('PostgreSQL', async (t) => {
       await assertEach(server.url.replace('postgres@', `${user}@`), cases);
     }
   });
+
+  await t.test(
+    'a password in clear text needs a trusted certificate wherever pg checks it',
+    async () => {
+      await admin.query("CREATE ROLE open SUPERUSER LOGIN PASSWORD 'swordfish'");
+      const url = byName(server.url).replace('postgres@', 'open:swordfish@');
+      const refused = /password in clear text.*sslrootcert/;
+      const own = `sslrootcert=${named.certificate}`;
+      const unverified = ['sslmode=require', 'sslmode=prefer', 'sslmode=allow', 'ssl=true'];
+      const turnedOff = [
+        'sslmode=disable',
+        'sslmode=no-verify',
+        'sslmode=require&uselibpqcompat=true',
+      ];
+      await assertEach(url, [
+        ...unverified.map((each) => [each, refused] as const),
+        ['', refused, { PGSSLMODE: 'require' }],
+        ...['', own, `sslmode=require&${own}`, ...turnedOff].map((each) => [each, ran] as const),
+      ]);
+      await assertEach(byAddress(url), [[`sslmode=verify-ca&${own}`, refused]]);
+      await using store = await openStore(`${url}?sslmode=require`);
+      const { ok, findings } = await checkStore(store);
+      assert.equal(ok, false);
+      assert.match(`${findings[0]?.message}`, refused);
+    },
+  );
 
   await t.test('channel binding', async () => {
     await admin.query("CREATE ROLE worker SUPERUSER LOGIN PASSWORD 'swordfish'");
