@@ -1,13 +1,14 @@
 /** Tells a refusal that will be the same tomorrow from an outage. */
 import { causesOf, reasonOf } from '../base/errors/errors.js';
+import { faultOf } from '../base/errors/set-up.js';
 import * as mysql from '../stores/mysql/errors.js';
 import * as postgres from '../stores/postgres/errors.js';
-import { briefly, type Finding, finding } from './findings.js';
+import { briefly, type Finding, finding, refused } from './findings.js';
 import { readOnly, tableMissing } from './servers/reading.js';
 
 /** Redis has no codes for its errors, and neither have the errors that the stores themselves raise. */
 const lastingMessages = [
-  /NOPERM|no permissions|unknown command|CROSSSLOT/, // Redis
+  /NOPERM|no permissions|executing the script can't|unknown command|CROSSSLOT/, // Redis
   /not authorized|not allowed to do action/, // MongoDB, DynamoDB
   /requires authentication|failed validation|is a view/, // MongoDB
   /needs the partition key/, // DynamoDB
@@ -25,6 +26,15 @@ const lastingInPostgres = /^(22|23|42|55000)/;
 /** MongoDB's code for a server that is not the primary. */
 const notWritablePrimary = 10107;
 
+/** Reports the error by which a store has refused its set-up. Returns undefined for any other error. */
+export function findingForSetUp(error: unknown): Finding | undefined {
+  for (const each of causesOf(error)) {
+    const fault = faultOf(each);
+    if (fault) return refused(fault, reasonOf(each));
+  }
+  return undefined;
+}
+
 /**
  * Returns undefined for an outage.
  *
@@ -32,6 +42,8 @@ const notWritablePrimary = 10107;
  */
 export function findingForRefusal(error: unknown): Finding | undefined {
   const { cause } = Object(error);
+  const ofSetUp = findingForSetUp(cause);
+  if (ofSetUp) return ofSetUp;
   const has = (test: (each: unknown) => boolean) => [...causesOf(cause)].some(test);
   const reason = briefly(cause);
   if (has(isReadOnly)) return readOnly(reason);

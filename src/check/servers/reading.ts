@@ -72,11 +72,11 @@ export function tableMissing(table: string): Finding {
 export function inTransaction(): Finding {
   return finding(
     'uncommitted',
-    "The store's client has a connection with an open transaction. A rollback can undo a grant, so that the lock gets two holders. Give the store a pool of its own.",
+    "The store's client has a connection with an open transaction. There, the store either refuses to take locks, or a rollback gives them a second holder. Give the store a pool of its own.",
   );
 }
 
 export function transactionsUnseen(reason: string): Finding {
-  const remedy = 'Make sure that they never do, or give the store a pool of its own.';
-  return unread("whether the store's statements join your transactions", reason, remedy);
+  const remedy = 'Make sure that each one ends first, or give the store a pool of its own.';
+  return unread('whether the store gets connections with an open transaction', reason, remedy);
 }

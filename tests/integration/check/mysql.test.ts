@@ -9,7 +9,7 @@ import { createConnection, createPool, type PoolOptions } from 'mysql2/promise';
 import { eventually } from '../../../src/testing/fixture.js';
 import { passOn, startProxy } from '../../support/proxy/proxy.js';
 import { startMysql } from '../../support/servers.js';
-import { assertFinds, type Expected, startBalancer, withPort } from './findings.js';
+import { assertFinds, assertUnsafe, type Expected, startBalancer, withPort } from './findings.js';
 
 const settings = '--innodb-flush-log-at-trx-commit=1 --innodb-lock-wait-timeout=1 --log-bin=log';
 const start = (id: number) =>
@@ -61,7 +61,7 @@ const tables: [what: string, statements: string[], Expected][] = [
     [table, 'ALTER TABLE dlock_locks ADD n INT AUTO_INCREMENT UNIQUE'],
     { 'table-definition': /AUTO_INCREMENT/ },
   ],
-  ['has a trigger', [table, trigger], { 'table-definition': /trigger touch/ }],
+  ['has a trigger', [table, trigger], { 'table-definition': /trigger on UPDATE/ }],
   ['has too small a column', [table.replace(/ends +BIGINT/, 'ends INT')], { 'locks-fail': /ends/ }],
   ['is in memory', [table.replace('InnoDB', 'MEMORY')], { durability: /InnoDB/ }],
 ];
@@ -138,7 +138,7 @@ describe('the client', { concurrency: 4 }, () => {
 
   for (const [statement, message] of [
     ['BEGIN', /open transaction/],
-    ['SET autocommit = 0', /autocommit off/],
+    ['SET autocommit = 0', /Turn autocommit on/],
   ] as const) {
     test(`has sent ${statement}`, async () => {
       await using connection = await createConnection(await databaseWith(table));
@@ -220,5 +220,31 @@ describe('the server', async () => {
     await assertFinds(otherUrl, { 'possible-replica': /Replication/ });
     await run(otherUrl, 'SET GLOBAL read_only = 1');
     await Promise.all([assertFinds(otherUrl, { replica: /replica/ }), assertFinds(url, {})]);
+  });
+
+  test('replicates over a named connection', async () => {
+    const source = `X_HOST = '127.0.0.1', X_PORT = ${server.port}, X_USER = 'root', X_DELAY = 3600`;
+    const change = isMariadb
+      ? `CHANGE MASTER 'main' TO ${source.replaceAll('X_', 'MASTER_')}`
+      : `CHANGE REPLICATION SOURCE TO ${source.replaceAll('X_', 'SOURCE_')} FOR CHANNEL 'main'`;
+    const start = isMariadb ? "START REPLICA 'main'" : "START REPLICA FOR CHANNEL 'main'";
+    await run(
+      otherUrl,
+      'STOP REPLICA',
+      'RESET REPLICA ALL',
+      'SET GLOBAL read_only = 0',
+      change,
+      start,
+    );
+    await assertFinds(otherUrl, { 'possible-replica': /Replication/ });
+  });
+
+  test('has a word for read_only, as from MariaDB 12 on', async () => {
+    await run(otherUrl, 'SET GLOBAL read_only = 1');
+    await using pool = poolAt(otherUrl);
+    const asWord = (text: string) =>
+      text.replace('@@read_only', "IF(CONCAT($&) IN ('0', 'OFF'), 'OFF', 'ON')");
+    const store = new MysqlStore((text, values) => pool.query(asWord(text), values));
+    await assertUnsafe(store, { replica: /replica/ });
   });
 });

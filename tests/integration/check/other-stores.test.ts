@@ -20,19 +20,29 @@ import { assertFinds, assertUnsafe, cutOnceAt, startBalancer, withPort } from '.
 
 const at = (scheme: string, { port }: { port: number }) => `${scheme}://127.0.0.1:${port}`;
 
+const forgetful = { durability: /restart of Memcached/ };
+
+function changingAnswers(port: number, change: (text: string) => string) {
+  return startProxy(port, (link) => {
+    passOn(link);
+    link.server.unpipe().on('data', (bytes: Buffer) => link.client.write(change(`${bytes}`)));
+    link.server.resume();
+  });
+}
+
 describe('Memcached', () => {
-  test('as the manual describes it has no finding, unless a proxy hides its stats', async () => {
+  test('as the manual describes it has only advice on restarts, unless a proxy hides its stats', async () => {
     await using server = await startMemcached();
-    await assertFinds(at('memcache', server), {});
+    await assertFinds(at('memcache', server), forgetful);
     await using proxy = await startTwemproxy('memcached', server.port);
-    await assertFinds(at('memcache', proxy), { 'settings-unread': /evictions/ });
+    await assertFinds(at('memcache', proxy), { ...forgetful, 'settings-unread': /evictions/ });
   });
 
   test('runs with -C or -M', async () => {
     await using withoutCas = await startMemcached(['-C']);
-    await assertFinds(at('memcache', withoutCas), { 'no-compare-and-swap': /-C/ });
+    await assertFinds(at('memcache', withoutCas), { ...forgetful, 'no-compare-and-swap': /-C/ });
     await using withoutEvictions = await startMemcached(['-M']);
-    await assertFinds(at('memcache', withoutEvictions), { 'server-setting': /-M/ });
+    await assertFinds(at('memcache', withoutEvictions), { ...forgetful, 'server-setting': /-M/ });
   });
 
   for (const [size, count, expected] of [
@@ -41,15 +51,27 @@ describe('Memcached', () => {
   ] as const) {
     test(`has evicted items of ${size} bytes`, async () => {
       await using server = await startMemcached(['-m', '2']);
-      await assertFinds(at('memcache', server), {});
+      await assertFinds(at('memcache', server), forgetful);
       const cache = new MemcacheClient({ server: server.address, cmdTimeout: 60_000 });
       await using _cache = { [Symbol.asyncDispose]: async () => cache.shutdown() };
       let pages = 0;
       const set = () => cache.set(`page:${pages++}`, 'x'.repeat(size));
       while (pages < count) await Promise.all(Array.from({ length: 1_000 }, set));
-      await assertFinds(at('memcache', server), expected, { ttl: '10m' });
+      await assertFinds(at('memcache', server), { ...forgetful, ...expected }, { ttl: '10m' });
       await using proxy = await cutOnceAt(server, 'stats items');
-      await assertFinds(at('memcache', proxy), { 'settings-unread': /evicts locks/ });
+      await assertFinds(at('memcache', proxy), { ...forgetful, 'settings-unread': /evicts locks/ });
+    });
+  }
+
+  for (const [line, message] of [
+    ['slab_reassign_evictions_nomem 7', /evicted 7 items, however fresh/],
+    ['proxy_conn_requests 7', /those of a proxy/],
+  ] as const) {
+    test(`reports ${line}`, async () => {
+      await using server = await startMemcached();
+      const change = (text: string) => text.replace(/STAT evictions 0\r\n/, `$&STAT ${line}\r\n`);
+      await using proxy = await changingAnswers(server.port, change);
+      await assertFinds(at('memcache', proxy), { ...forgetful, 'settings-unread': message });
     });
   }
 
@@ -57,7 +79,7 @@ describe('Memcached', () => {
     await using first = await startMemcached();
     await using second = await startMemcached();
     await using balancer = await startBalancer([first, second]);
-    await assertFinds(at('memcache', balancer), { 'several-servers': /got a lock/ });
+    await assertFinds(at('memcache', balancer), { ...forgetful, 'several-servers': /got a lock/ });
   });
 });
 
@@ -79,15 +101,23 @@ describe('etcd', { concurrency: true }, () => {
       ['3.6.10', {}],
     ] as const) {
       // The tests have one version of etcd, so a proxy reports the others.
-      await using proxy = await startProxy(cluster.nodes[0]?.port ?? 0, (link) => {
-        passOn(link);
-        link.server
-          .unpipe()
-          .on('data', (bytes: Buffer) => link.client.write(withVersion(bytes, version)));
-        link.server.resume();
-      });
+      await using proxy = await changingAnswers(cluster.nodes[0]?.port ?? 0, withVersion(version));
       await assertFinds(at('etcd', proxy), expected);
     }
+  });
+
+  test('shows its status and its members only to root', async () => {
+    await using server = await startEtcd();
+    const denied = '"code":7,"message":"etcdserver: permission denied"';
+    const hide = (text: string) =>
+      /"members"|"dbSize"/.test(text)
+        ? text
+            .replace('200 OK', '403 No')
+            .replace(/(?<=\r\n\r\n\{).*(?=\})/, (old) => denied.padEnd(old.length))
+        : withVersion('3.6.9')(text);
+    await using proxy = await changingAnswers(server.port, hide);
+    const { location } = await assertFinds(at('etcd', proxy), {});
+    assert.equal(location, (await assertFinds(at('etcd', server), {})).location);
   });
 
   test('has reached its quota', async () => {
@@ -98,10 +128,10 @@ describe('etcd', { concurrency: true }, () => {
   });
 });
 
-/** Replaces the version in a status of etcd. Spaces make up for the difference in length. */
-function withVersion(bytes: Buffer, version: string): string {
-  const fields = /"version":"[^"]+","dbSize":"\d+"/;
-  return `${bytes}`.replace(fields, (old) => `"version":"${version}"`.padEnd(old.length));
+/** Replaces the answer to `/version`. Spaces make up for the difference in length. */
+function withVersion(version: string): (text: string) => string {
+  const fields = /"etcdserver":"[^"]+","etcdcluster":"[^"]+"/;
+  return (text) => text.replace(fields, (old) => `"etcdserver":"${version}"`.padEnd(old.length));
 }
 
 describe('MongoDB', { skip: withoutMongodb }, () => {
@@ -122,11 +152,11 @@ describe('MongoDB', { skip: withoutMongodb }, () => {
     const { location } = await assertFinds(set.url, {});
     assert.equal((await assertFinds(new MongoStore(locks), {})).location, location);
 
-    const caseless = await db.createCollection('caseless', {
-      collation: { locale: 'en', strength: 2 },
+    const collated = await db.createCollection('collated', {
+      collation: { locale: 'en', numericOrdering: true },
     });
-    await caseless.createIndexes(indexes());
-    await assertFinds(new MongoStore(caseless), { 'server-setting': /ignores case/ });
+    await collated.createIndexes(indexes());
+    await assertFinds(new MongoStore(collated), { 'server-setting': /collation/ });
 
     const capped = await db.createCollection('capped', { capped: true, size: 4_096 });
     await assertUnsafe(new MongoStore(capped), { 'table-definition': /capped/ });
@@ -213,7 +243,7 @@ describe('a quorum', async () => {
   after(() => Promise.all([first, second, third, cache].map((server) => server.stop())));
 
   test('needs three members', async () => {
-    await assertFinds([first.url, second.url, at('memcache', cache)].join(), {});
+    await assertFinds([first.url, second.url, at('memcache', cache)].join(), forgetful);
     await assertFinds([first.url, second.url].join(), { 'quorum-size': /three or five/ });
   });
 
@@ -234,7 +264,10 @@ describe('a quorum', async () => {
     await using a = await openStore(at('memcache', cache), { prefix: 'a:' });
     await using b = await openStore(at('memcache', cache), { prefix: 'b:' });
     await using c = await openStore(first.url);
-    await assertFinds(new QuorumStore([a, b, c]), { 'same-server': /^Member 2 [^\n]*$/ });
+    await assertFinds(new QuorumStore([a, b, c]), {
+      ...forgetful,
+      'same-server': /^Member 2 [^\n]*$/,
+    });
   });
 
   test('has a member that cannot be compared with the others', async () => {
@@ -243,6 +276,7 @@ describe('a quorum', async () => {
     await using server = await startMemcached();
     await using other = await openStore(at('memcache', server));
     await assertFinds(new QuorumStore([store, other]), {
+      ...forgetful,
       'settings-unread': /^Member 1 .*on the same server/,
       'quorum-size': /three/,
     });

@@ -74,6 +74,12 @@ const tables: [what: string, statements: string[], Expected][] = [
     [table.replaceAll('timestamptz', 'timestamp(3)')],
     { 'table-definition': /timestamptz/ },
   ],
+  [
+    'has whole seconds',
+    [table.replaceAll('timestamptz', 'timestamptz(0)')],
+    { 'table-definition': /rounds/ },
+  ],
+  ['has milliseconds', [table.replaceAll('timestamptz', 'timestamptz(3)')], {}],
   ['has no key', [table.replace('PRIMARY KEY', '')], { 'table-definition': /primary key/ }],
   ['has json', [table.replaceAll('jsonb', 'json')], { 'table-definition': /jsonb/ }],
   [
@@ -86,6 +92,11 @@ const tables: [what: string, statements: string[], Expected][] = [
     'has a namesake',
     [table, 'CREATE SCHEMA shop', schema('shop.dlock_locks')],
     { 'second-table': /schema shop/ },
+  ],
+  [
+    'is only in another schema',
+    ['CREATE SCHEMA shop', schema('shop.dlock_locks')],
+    { 'table-missing': /refuses.*schema shop/, 'second-table': /schema shop/ },
   ],
 ];
 
@@ -264,6 +275,13 @@ describe('the client', () => {
     leaked.release();
     sound.release();
     await assertFinds(new PostgresStore(pool), { uncommitted: /open transaction/ });
+  });
+
+  test('is a pool with no connection outside a transaction', async () => {
+    await using pool = openPool(await databaseWith(table), { max: 2 });
+    for (const client of [await pool.connect(), await pool.connect()])
+      await client.query('BEGIN').finally(() => client.release());
+    await assertFinds(new PostgresStore(pool), { uncommitted: /refuses.*open transaction/ });
   });
 });
 

@@ -141,6 +141,8 @@ describe('the server', { concurrency: 4 }, () => {
     await assertFinds(url, {});
     await grant('SETUSER dlock -zcard');
     await assertFinds(url, { 'server-setting': /sorted sets/ });
+    await grant('SETUSER dlock +zcard -pexpire');
+    await assertFinds(url, { 'locks-fail': /permission/ });
     await grant('SETUSER dlock -eval -evalsha');
     await assertFinds(url, { 'locks-fail': /NOPERM/, 'settings-unread': /NOPERM/ });
   });
