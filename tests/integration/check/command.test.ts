@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, describe, test } from 'node:test';
-import { assertLine, dlock, statusOf } from '../../support/command.js';
+import { assertLine, dlock, fileStore, statusOf } from '../../support/command.js';
 import { blocksOf } from '../../support/documents.js';
 import { everyStore } from '../../support/every-store.js';
 import { startRedis } from '../../support/servers.js';
@@ -25,6 +25,36 @@ test('the text says if the check could not see everything', async () => {
   const { exitCode, stdout } = await dlock(['--check']);
   assert.match(`${stdout}`, /^unknown \(not-created\)$.*could not see everything\.\n$/ms);
   assert.equal(exitCode, 0);
+});
+
+describe('--strict', () => {
+  test('an unknown finding gives 78, and the same report as without it', async () => {
+    const how = { store: fileStore() };
+    const text = await dlock(['--check', '--strict'], how);
+    assert.match(`${text.stdout}`, /^unknown \(not-created\)$.*FAILS with --strict\.\n$/ms);
+    const strict = await dlock(['--check', '--strict', '--json'], how);
+    const lenient = await dlock(['--check', '--json'], how);
+    assert.deepEqual([text.exitCode, strict.exitCode, lenient.exitCode], [78, 78, 0]);
+    assert.equal(strict.stdout, lenient.stdout);
+    assert.equal(JSON.parse(`${strict.stdout}`).ok, true);
+  });
+
+  test('a Redis passes in spite of advice, but not for a user who cannot read its settings', async () => {
+    const limited = '--user limited on >secret ~* &* +@all -config -info';
+    await using server = await startRedis(limited.split(' '));
+    const seen = await dlock(['--check', '--strict'], { store: server.url });
+    assert.match(`${seen.stdout}`, /^advice .*Nothing unsafe was found\.\n$/ms);
+    const store = server.url.replace('//', '//limited:secret@');
+    const unseen = await dlock(['--check', '--strict'], { store });
+    assert.match(`${unseen.stdout}`, /^unknown \(settings-unread\)$.*FAILS with --strict\.\n$/ms);
+    assert.deepEqual([seen.exitCode, unseen.exitCode], [0, 78]);
+  });
+
+  test('an unsafe store is still called unsafe', async () => {
+    const { exitCode, stdout } = await dlock(['--check', '--strict'], { store: evicting.url });
+    assert.match(`${stdout}`, /UNSAFE for locks\.\n$/);
+    assert.equal(exitCode, 78);
+  });
 });
 
 test('an outage gives 69, with an error as JSON, and without the password', async () => {

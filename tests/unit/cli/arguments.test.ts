@@ -59,6 +59,8 @@ test('invalid arguments are refused with their cause', () => {
     [['--check', '--status'], /--check cannot be combined with --status/],
     [['--break'], /--break requires the name/],
     [['--force', 'job', '--', 'true'], /--force requires --break/],
+    [['--strict', 'job', '--', 'true'], /--strict requires --check/],
+    [['--strict', '--status'], /--strict requires --check/],
     [['--json', '--break', 'job'], /--json requires --status/],
     [['-h', 'job', '--', 'true'], /cannot be combined with a command/],
   ];
