@@ -3,6 +3,7 @@
 import { lockNamed, partsOf } from '../base/arguments/names.js';
 import { refusedLoginFirst } from '../base/errors/connection-errors.js';
 import { type Operation, reasonOf, StoreError } from '../base/errors/errors.js';
+import { escapedMessage } from '../base/errors/escaped.js';
 import { textWithoutSecrets, withoutSecrets } from '../base/errors/hidden-secrets.js';
 import { publish, type Subject } from '../base/events.js';
 import type { LockStore } from '../store.js';
@@ -43,7 +44,7 @@ export function reportStoreError(
 
 /** The error for a failed request. */
 export function storeErrorOf(name: string, operation: Operation, cause: unknown): StoreError {
-  const reason = refusedLoginFirst(reasonOf(cause));
+  const reason = escapedMessage(refusedLoginFirst(reasonOf(cause)));
   const message = `The store failed to ${operation} ${lockNamed(name)}: ${reason}`;
   return new StoreError(message, { cause, lock: partsOf(name).lock, operation });
 }

@@ -4,6 +4,7 @@
  * The places where errors quote credentials are always hidden. That is all Dlock can do for the application's client,
  * whose password it does not know. The password of a URL that Dlock has opened is also hidden wherever else it occurs.
  */
+import { escaped } from './escaped.js';
 
 /** The first group of each pattern stays visible. */
 const quotes = [
@@ -25,7 +26,7 @@ const quotes = [
 export function formsToHide(password: string | undefined, visible: string): string[] {
   const wordOrNumber = /^(.{0,3}|[A-Za-z][a-z]{0,13}|\d{0,5})$/;
   if (!password || wordOrNumber.test(password) || visible.includes(password)) return [];
-  return [encodeURIComponent(password.toWellFormed()), password];
+  return [encodeURIComponent(password.toWellFormed()), ...new Set([password, escaped(password)])];
 }
 
 /** @param passwords from `formsToHide`. */

@@ -3,8 +3,10 @@
  * request that failed into the message, the stack, and fields such as `command.args`, `sql`, `parameters` or `path`.
  * Servers quote rows, which have the tokens of other holders, too.
  */
+
 import { fieldWithoutCredentials, textWithoutCredentials } from './credentials.js';
 import { DlockError } from './errors.js';
+import { escapedMessage, escapedStack } from './escaped.js';
 
 /** How many of a token's 32 hexadecimal digits stay visible. Events show the same number. */
 const shownDigits = 8;
@@ -28,17 +30,20 @@ export function textWithoutSecrets(text: string, { token, passwords }: KnownSecr
 
 /**
  * Returns the error itself if it has no secrets. Otherwise returns a copy of the same class without them, since
- * the client may still use the error's fields, and some are read-only.
+ * the client may still use the error's fields, and some are read-only. A message with control characters also leads to
+ * a copy, in which they are escaped: loggers print the message and the stack of a cause as they are.
  *
  * It looks into errors, arrays and plain objects, but not into other instances, such as the socket of a client.
  */
 export function withoutSecrets(error: unknown, known?: KnownSecrets): unknown {
-  const hasSecret = (start: unknown) => {
+  const isUnsafe = (start: unknown) => {
     const parts = new Set([start]);
     for (const part of parts) {
       if (typeof part === 'string' && textWithoutSecrets(part, known) !== part) return true;
       if (fieldWithoutCredentials(part)) return true;
-      for (const [, { value }] of fieldsOf(part)) parts.add(value);
+      const fields = fieldsOf(part);
+      if (fields.some(isUnescapedMessage)) return true;
+      for (const [, { value }] of fields) parts.add(value);
     }
     return false;
   };
@@ -48,12 +53,13 @@ export function withoutSecrets(error: unknown, known?: KnownSecrets): unknown {
     if (typeof part === 'string') return textWithoutSecrets(part, known);
     const replacement = fieldWithoutCredentials(part);
     if (replacement) return replacement;
-    if (copies.has(part) || !hasSecret(part)) return copies.get(part) ?? part;
+    if (copies.has(part) || !isUnsafe(part)) return copies.get(part) ?? part;
     const blank = isError(part) ? new Error() : Array.isArray(part) ? [] : {};
     const copy = Object.setPrototypeOf(blank, Object.getPrototypeOf(part));
     copies.set(part, copy);
     for (const [key, { value, enumerable = false }] of fieldsOf(part)) {
-      const field = { value: clean(value), enumerable, writable: true, configurable: true };
+      const safe = escapedField(key, clean(value));
+      const field = { value: safe, enumerable, writable: true, configurable: true };
       Reflect.defineProperty(copy, key, field);
     }
     return copy;
@@ -63,6 +69,17 @@ export function withoutSecrets(error: unknown, known?: KnownSecrets): unknown {
   } catch {
     return error; // it cannot be read, and so cannot be logged either
   }
+}
+
+function isUnescapedMessage([key, { value }]: [PropertyKey, PropertyDescriptor]): boolean {
+  return key === 'message' && typeof value === 'string' && escapedMessage(value) !== value;
+}
+
+/** Other fields, such as `path`, are for programs, and stay exact. */
+function escapedField(key: PropertyKey, value: unknown): unknown {
+  if (typeof value !== 'string') return value;
+  if (key === 'stack') return escapedStack(value);
+  return key === 'message' ? escapedMessage(value) : value;
 }
 
 /** `instanceof` alone would miss some errors, since each context of node:vm has an Error class of its own. */

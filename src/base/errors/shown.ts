@@ -1,4 +1,5 @@
 /** Shows values in messages. In a file of its own, since stores need it without the errors. */
+import { escaped } from './escaped.js';
 
 /**
  * Any value as text. `String` alone would throw for some objects. The user and the password in a URL are hidden: people
@@ -8,7 +9,7 @@ export function shown(value: unknown): string {
   if (typeof value === 'string') {
     // Cut first, since the search takes long in a long text.
     const start = value.slice(0, 1_000).replace(/:\/\/.*@/s, '://***@');
-    return JSON.stringify(start.slice(0, 100));
+    return escaped(JSON.stringify(start.slice(0, 100)));
   }
   if (typeof value === 'function') return 'a function';
   return typeof value === 'object' && value !== null ? described(value) : String(value);

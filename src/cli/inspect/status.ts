@@ -1,8 +1,10 @@
 /** `dlock --status`: the locks and their holders, as tables or as JSON. */
+
 import { partsOf } from '../../base/arguments/names.js';
 import type { LockStore } from '../../index.js';
 import type { Holder, LockStatus } from '../../stores/shared/inspect.js';
 import { spanOf } from '../output/duration.js';
+import { jsonOf } from '../output/print.js';
 import { tableOf } from '../output/table.js';
 import type { Inspection } from './arguments.js';
 import { type Job, readJob } from './job.js';
@@ -112,10 +114,4 @@ function periodOf(status: LockStatus) {
 
 function wholeOf(ms: number | undefined): number | null {
   return ms === undefined ? null : Math.round(ms);
-}
-
-/** One line of JSON in printable ASCII. `JSON.stringify` alone leaves control characters beyond ASCII unescaped. */
-function jsonOf(value: object): string {
-  const escaped = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  return `${JSON.stringify(value).replace(/[^ -~]/g, escaped)}\n`;
 }

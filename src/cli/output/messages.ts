@@ -6,9 +6,11 @@
  * non-blocking, and the command shares that pipe. It writes asynchronously, so that a reader who has stopped
  * reading cannot keep dlock from renewing the lease.
  */
+
 import { write } from 'node:fs';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
+import { escaped } from '../../base/errors/escaped.js';
 import { pause } from '../../base/time/clock.js';
 import type { Verbosity } from '../flags.js';
 
@@ -59,7 +61,7 @@ export class Messages {
   }
 
   #format(text: string): string {
-    return `dlock: ${escapeControls(text)}`;
+    return `dlock: ${escaped(text)}`;
   }
 
   /** Ignores errors: a closed stderr or a full disk must not affect the command or the lock. */
@@ -84,12 +86,4 @@ async function writeAll(text: Buffer): Promise<void> {
 /** The width of the terminal, which may change. Only called at a terminal, since it opens `process.stderr`. */
 function columns(): number {
   return process.stderr.columns || 80;
-}
-
-/** Escapes control characters, so that the name of a lock cannot move the cursor or fake another line. */
-export function escapeControls(text: string): string {
-  return text.replace(
-    /[\p{Cc}\p{Cf}\u2028\u2029]/gu,
-    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
-  );
 }

@@ -1,12 +1,12 @@
 /** Formats a table for a terminal. */
-import { escapeControls } from './messages.js';
+import { escaped } from '../../base/errors/escaped.js';
 
 /** The greatest width of a column. A longer cell overflows, so that one long name leaves the other rows readable. */
 const widest = 60;
 
 /** @param rows the first row has the headings. */
 export function tableOf(rows: readonly (readonly string[])[]): string {
-  const cells = rows.map((row) => row.map(escapeControls));
+  const cells = rows.map((row) => row.map(escaped));
   const widths: number[] = [];
   for (const row of cells) {
     for (const [column, { length }] of row.entries()) {

@@ -66,7 +66,7 @@ describe('--status', { concurrency: 3 }, () => {
     await using lease = await acquire(store, 'line\nbreak\u202e', { ttl: '5m' });
     for (const format of [[], ['--json']]) {
       const { stdout } = await dlock(['--status', ...format], reader);
-      assert.match(`${stdout}`, /line\\(n|u\{a\})break\\u\{?202e/);
+      assert.match(`${stdout}`, /line\\nbreak\\u202e/);
       assert.ok(!`${stdout}`.includes(lease.token.slice(0, 9)));
     }
     assert.equal((await dlock(['--break', lease.name], reader)).exitCode, 69);
