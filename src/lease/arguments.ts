@@ -1,7 +1,9 @@
 /** Checks the arguments that come before the options: the store, the name, the period and the body. */
+
 import { isGeneratorObject } from 'node:util/types';
 import { requirements } from '../base/arguments/arguments.js';
-import { checkLength, checkName, lockNamed } from '../base/arguments/names.js';
+import { checkLength, longestName } from '../base/arguments/lengths.js';
+import { checkName, lockNamed } from '../base/arguments/names.js';
 import { periodMistake } from '../base/arguments/periods.js';
 import { shown } from '../base/errors/shown.js';
 import type { LockStore } from '../store.js';
@@ -21,10 +23,10 @@ export function checkStoreArgument(store: LockStore): void {
 
 /** Checks the period. Callers easily forget it, and pass the body in its place. */
 export function checkPeriod(name: string, period: unknown): void {
+  checkLength(`The period of ${lockNamed(name)}`, period, longestName);
   const isPeriod = typeof period === 'string' && period !== '' && period.isWellFormed();
   const must = requirements(lockNamed(name));
   must(TypeError, isPeriod, 'The period', 'be a non-empty, well-formed string', period);
-  checkLength(`The period of ${lockNamed(name)}`, period as string);
   const mistake = periodMistake(period as string);
   if (mistake) throw new TypeError(`The period ${shown(period)} of ${lockNamed(name)} ${mistake}`);
 }

@@ -1,6 +1,8 @@
 /** Reads the pattern of a schedule: a cron pattern or an interval. */
+
 import { millisecondsOf, requirements } from '../base/arguments/arguments.js';
 import { parseDuration } from '../base/arguments/duration.js';
+import { checkLength } from '../base/arguments/lengths.js';
 import { cronTimetable } from './cron.js';
 import type { Timetable } from './timetable.js';
 
@@ -9,6 +11,8 @@ import type { Timetable } from './timetable.js';
  * @throws TypeError or RangeError for an invalid pattern or time zone, and for a pattern that is never due.
  */
 export function readTimetable(job: string, pattern: string, timeZone = 'UTC'): Timetable {
+  checkLength(`The pattern of ${job}`, pattern);
+  checkLength(`timeZone of ${job}`, timeZone);
   const must = requirements(job);
   // croner reads a string with a colon as a single date.
   const isPattern = typeof pattern === 'string' && !pattern.includes(':');

@@ -1,5 +1,7 @@
 /** The names of locks that callers may choose, how messages show them, and the names that Dlock reserves. */
+
 import { shown } from '../errors/shown.js';
+import { checkLength, longestName } from './lengths.js';
 
 /**
  * Names that begin with NUL are reserved for Dlock. The name of a period begins with two: in Redis, the key of a fence
@@ -10,22 +12,12 @@ const ofPeriod = '\0\0';
 /** The name of each lock that `checkStore` tries begins with this. */
 export const trialName = 'dlock-check';
 
-/** The longest name, in characters. A name of 50 MB is surely a mistake, and would keep a server busy for seconds. */
-const longest = 1_000_000;
-
-/** @throws RangeError for a name, or a part of one, that is too long for any store. */
-export function checkLength(subject: string, text: string): void {
-  if (text.length <= longest) return;
-  throw new RangeError(
-    `${subject} must have at most ${longest} characters, not ${text.length} as ${shown(text)}... has`,
-  );
-}
-
 /**
  * @throws TypeError unless the name is a non-empty, well-formed string that does not begin with NUL.
  * @throws RangeError if the name is too long.
  */
 export function checkName(name: unknown): asserts name is string {
+  checkLength('The name of a lock', name, longestName);
   const isText = typeof name === 'string' && name !== '' && name.isWellFormed();
   if (!isText) {
     const hint = Array.isArray(name)
@@ -38,7 +30,6 @@ export function checkName(name: unknown): asserts name is string {
   if (name.startsWith('\0')) {
     throw new TypeError(`The name of a lock must not begin with NUL, as ${shown(name)} does`);
   }
-  checkLength('The name of a lock', name);
 }
 
 /** The name of the lock that stands for one period of the lock `name`: a different one for each pair. */

@@ -1,6 +1,8 @@
 /** Checks the endpoints and options of an EtcdStore. No message contains a password. */
+
 import { checkOptions, requirements } from '../../base/arguments/arguments.js';
 import type { WithDurations } from '../../base/arguments/duration.js';
+import { checkLength } from '../../base/arguments/lengths.js';
 import { shown } from '../../base/errors/shown.js';
 import { type KeyedStoreOptions, readOptions } from '../shared/options.js';
 import type { Credentials } from './login.js';
@@ -55,6 +57,7 @@ export function readEndpoints(endpoints: string | readonly string[]): readonly s
 }
 
 function originOf(endpoint: unknown): string {
+  checkLength(`An endpoint of ${store}`, `${endpoint}`);
   const {
     protocol = '',
     origin = '',

@@ -3,6 +3,7 @@
 import { checkOptions, readTime, requirements } from '../../base/arguments/arguments.js';
 import { defaults } from '../../base/arguments/defaults.js';
 import type { WithDurations } from '../../base/arguments/duration.js';
+import { checkLength } from '../../base/arguments/lengths.js';
 import { longestTimer } from '../../base/time/clock.js';
 
 export interface StoreOptions {
@@ -62,6 +63,7 @@ export function readOptions(
   };
   const must = requirements(store);
   must(TypeError, typeof prefix === 'string', 'prefix', 'be a string', prefix);
+  checkLength(`prefix of ${store}`, prefix);
   must(RangeError, prefixes?.allowed.test(prefix) ?? true, 'prefix', `${prefixes?.rule}`, prefix);
   must(
     TypeError,

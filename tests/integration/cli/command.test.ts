@@ -289,6 +289,20 @@ describe('messages', { concurrency: 3 }, () => {
     assertLine(outcome, /warning: --wait 1M is read as minutes/);
   });
 
+  test('a URL or a prefix that is too long is a usage error', async () => {
+    const long = 'x'.repeat(100_001);
+    for (const args of [['job', '--', 'true'], ['--status'], ['--check']]) {
+      const outcomes = [
+        await dlock(args, { store: `redis://:${long}@127.0.0.1:1` }),
+        await dlock(['--store', 'redis://127.0.0.1:1', '--prefix', long, ...args]),
+      ];
+      for (const outcome of outcomes) {
+        assert.equal(outcome.exitCode, 64);
+        assertLine(outcome, /must have at most 100000 characters, not \d+ \(see dlock --help\)/);
+      }
+    }
+  });
+
   test('control characters in names are escaped', async () => {
     const name = 'a\u001b[31m\nb\u009b2J\u202e';
     const outcome = await dlock([name, '--', 'no-such-command']);
