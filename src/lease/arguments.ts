@@ -1,5 +1,4 @@
 /** Checks the arguments that come before the options: the store, the name, the period and the body. */
-
 import { isGeneratorObject } from 'node:util/types';
 import { requirements } from '../base/arguments/arguments.js';
 import { checkLength, longestName } from '../base/arguments/lengths.js';

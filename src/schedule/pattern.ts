@@ -1,5 +1,4 @@
 /** Reads the pattern of a schedule: a cron pattern or an interval. */
-
 import { millisecondsOf, requirements } from '../base/arguments/arguments.js';
 import { parseDuration } from '../base/arguments/duration.js';
 import { checkLength } from '../base/arguments/lengths.js';

@@ -1,5 +1,4 @@
 /** The names of locks that callers may choose, how messages show them, and the names that Dlock reserves. */
-
 import { shown } from '../errors/shown.js';
 import { checkLength, longestName } from './lengths.js';
 

@@ -3,7 +3,6 @@
  * request that failed into the message, the stack, and fields such as `command.args`, `sql`, `parameters` or `path`.
  * Servers quote rows, which have the tokens of other holders, too.
  */
-
 import { fieldWithoutCredentials, textWithoutCredentials } from './credentials.js';
 import { DlockError } from './errors.js';
 import { escapedMessage, escapedStack } from './escaped.js';

@@ -1,5 +1,4 @@
 /** Process warnings. In a file of its own, since stores need it without the events. */
-
 import { DlockError } from './errors.js';
 import { escapedMessage, escapedStack } from './escaped.js';
 

@@ -1,5 +1,4 @@
 /** `dlock --status`: the locks and their holders, as tables or as JSON. */
-
 import { partsOf } from '../../base/arguments/names.js';
 import type { LockStore } from '../../index.js';
 import type { Holder, LockStatus } from '../../stores/shared/inspect.js';

@@ -6,7 +6,6 @@
  * non-blocking, and the command shares that pipe. It writes asynchronously, so that a reader who has stopped
  * reading cannot keep dlock from renewing the lease.
  */
-
 import { write } from 'node:fs';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';

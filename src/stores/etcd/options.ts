@@ -1,5 +1,4 @@
 /** Checks the endpoints and options of an EtcdStore. No message contains a password. */
-
 import { checkOptions, requirements } from '../../base/arguments/arguments.js';
 import type { WithDurations } from '../../base/arguments/duration.js';
 import { checkLength } from '../../base/arguments/lengths.js';
