@@ -3,7 +3,7 @@ import { refusedSetUp } from '../../base/errors/set-up.js';
 import { within } from '../../base/time/time-limit.js';
 import { isUnsupported } from './errors.js';
 import { valuesOf } from './results.js';
-import { quoted, type Statement } from './statements.js';
+import { quoted } from './statements.js';
 
 const faults: Partial<Record<string, string>> = {
   key: 'has no primary or unique key on id alone, so every caller would get the lock. Make id its primary key',
@@ -37,12 +37,12 @@ WHERE ${isTable(table)} AND TABLE_TYPE <> 'VIEW' AND NOT EXISTS (SELECT 1 FROM $
 export class Definition {
   /** A fault is not remembered, so a table that has been repaired works at once. */
   hasPassed = false;
-  readonly #send: (statement: Statement) => Promise<unknown>;
+  readonly #send: (text: string) => Promise<unknown>;
   readonly #table: string;
   readonly #timeout: number;
   #reading: Promise<void> | undefined;
 
-  constructor(send: (statement: Statement) => Promise<unknown>, table: string, timeout: number) {
+  constructor(send: (text: string) => Promise<unknown>, table: string, timeout: number) {
     this.#send = send;
     this.#table = table;
     this.#timeout = timeout;
@@ -59,7 +59,7 @@ export class Definition {
 
   /** The table passes if the server or a proxy does not allow the read, or if a query function returns no rows. */
   async #read(): Promise<void> {
-    const answer = await this.#send({ text: findFault(this.#table), values: [] }).catch((error) => {
+    const answer = await this.#send(findFault(this.#table)).catch((error) => {
       if (!isUnsupported(error)) throw error;
     });
     const hasRows = Array.isArray(Object(answer).rows ?? answer);

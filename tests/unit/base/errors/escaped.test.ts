@@ -97,7 +97,10 @@ test("a warning escapes the error of a job's body, and keeps its frames on their
 
 test('the statement for a missing table keeps its lines, also in the error of a quorum', async () => {
   const missing = Object.assign(new Error('no relation'), { code: '42P01' });
-  const postgres = () => new PostgresStore(() => Promise.reject(missing));
+  const postgres = () =>
+    new PostgresStore(async (text) =>
+      text.includes('dlock_locks') ? Promise.reject(missing) : [],
+    );
   for (const store of [postgres(), new QuorumStore([postgres(), postgres(), postgres()])]) {
     const { message } = await errorOf(tryAcquire(store, 'import'));
     assert.ok(message.includes(`\n${schema()}`), message);

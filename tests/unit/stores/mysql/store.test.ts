@@ -83,7 +83,7 @@ test('once a row is found locked, only probes ask for it until it is free', asyn
   const store = new MysqlStore(async (text) => {
     sent.push(/NOWAIT/.test(text) ? 'probe' : 'change');
     if (isLocked) throw serverError(1205);
-    return { insertId: 10 ** 15 };
+    return { insertId: 10 ** 15, serverStatus: 2 };
   });
   const extend = () => clock.passing(store.extend('import', 'ours', 1_000));
   for (const _ of ['first', 'second']) await assert.rejects(extend(), { errno: 1205 });

@@ -54,11 +54,13 @@ test('many statements share one connection for their repetitions, and none is se
 const stores = {
   MySQL: (block: (ms: number) => Promise<void>) =>
     new MysqlStore(async (text) => {
+      if (text.includes('information_schema')) return [];
       if (!text.includes('NOWAIT')) await block(1_000);
       throw Object.assign(new Error('locked'), { errno: 1205 });
     }),
   PostgreSQL: (block: (ms: number) => Promise<void>) =>
     new PostgresStore(async (text, values) => {
+      if (!text.includes('dlock_locks')) return [];
       if (text.includes('xmax')) return [{ locker: '7' }];
       await block(Number(values.at(-1)));
       throw Object.assign(new Error('locked'), { code: '55P03' });
