@@ -7,7 +7,7 @@ export type SetUpFault =
 /** All copies of this package share the symbol. */
 const mark = Symbol.for('dlock-js.refused');
 
-/** @param mayHaveWritten true if the store has noticed the fault only in the answer to a write. */
+/** @param mayHaveWritten true if the request may have written something before the store noticed the fault. */
 export function refusedSetUp(fault: SetUpFault, error: Error, mayHaveWritten = false): Error {
   return Object.defineProperty(error, mark, { value: { fault, mayHaveWritten } });
 }

@@ -2,8 +2,8 @@
  * Sends the requests of a MongoStore, with options that override those of the client, the database and the collection.
  */
 
+import { lockNamed } from '../../base/arguments/names.js';
 import { reasonOf } from '../../base/errors/errors.js';
-import { shown } from '../../base/errors/shown.js';
 import { abortAfter } from '../shared/abort-after.js';
 import { noTransaction } from '../shared/no-transaction.js';
 import { unexpected } from '../shared/replies.js';
@@ -119,7 +119,7 @@ export class Requests {
     if (!(Object(lock).now instanceof Date)) throw unexpected(lock);
     if (Object(lock)._id !== _id) {
       throw new Error(
-        `the collation of the collection takes this name for ${shown(Object(lock)._id)}, so the two would be one lock. Give the locks a collection without a collation`,
+        `the collation of the collection cannot tell this lock from ${lockNamed(`${Object(lock)._id}`)}. Give the locks a collection without a collation`,
       );
     }
     return lock as LockDocument & { now: Date };

@@ -1,9 +1,11 @@
 /** Refuses a table on which the statements would succeed with wrong results. A store reads its definition only once. */
 import { refusedSetUp } from '../../base/errors/set-up.js';
 import { within } from '../../base/time/time-limit.js';
+import { uncommitted } from '../shared/sql/uncommitted.js';
 import { isUnsupported } from './errors.js';
 import { valuesOf } from './results.js';
 import { quoted } from './statements.js';
+import { endEachTransaction } from './transactions.js';
 
 const faults: Partial<Record<string, string>> = {
   key: 'has no primary or unique key on id alone, so every caller would get the lock. Make id its primary key',
@@ -19,24 +21,28 @@ export function isTable(table: string, ofSchema = 'TABLE_SCHEMA', ofName = 'TABL
 }
 
 /**
- * Returns a key of `faults`, if one applies. A view passes, since it has no keys of its own. Only a user with the
- * privilege TRIGGER sees triggers. The statement also names the table itself, so that it fails like any other if the
- * table is missing.
+ * Returns `autocommit`, a key of `faults`, `engine` if that has no transactions, or `none`.
+ *
+ * - If MySQL's default is to have `autocommit` off, a session's status still says that it is on.
+ * - A view passes, since it has no keys of its own. Only a user with the privilege TRIGGER sees triggers.
+ * - The statement also names the table itself, so that it fails like any other if the table is missing.
  */
-const findFault = (table: string) => `SELECT CASE
+const findFault = (table: string) => `SELECT CASE WHEN @@autocommit = 0 THEN 'autocommit'
   WHEN NOT EXISTS (SELECT 1 FROM information_schema.STATISTICS WHERE ${isTable(table)} AND NON_UNIQUE = 0
     GROUP BY INDEX_NAME HAVING COUNT(*) = 1 AND MAX(LOWER(COLUMN_NAME)) = 'id') THEN 'key'
   WHEN EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE ${isTable(table)} AND LOWER(EXTRA) LIKE '%auto_increment%')
     THEN 'counter'
   WHEN EXISTS (SELECT 1 FROM information_schema.TRIGGERS WHERE ${isTable(table, 'EVENT_OBJECT_SCHEMA', 'EVENT_OBJECT_TABLE')}
     AND EVENT_MANIPULATION = 'UPDATE') THEN 'trigger'
-  ELSE 'none' END AS fault
+  WHEN ENGINE IN ('MyISAM', 'Aria', 'MEMORY') THEN 'engine' ELSE 'none' END AS fault
 FROM information_schema.TABLES
 WHERE ${isTable(table)} AND TABLE_TYPE <> 'VIEW' AND NOT EXISTS (SELECT 1 FROM ${quoted(table)} WHERE FALSE)`;
 
 export class Definition {
   /** A fault is not remembered, so a table that has been repaired works at once. */
   hasPassed = false;
+  /** Locks also work without them, but a rollback would not undo the record of a run. */
+  hasTransactions = true;
   readonly #send: (text: string) => Promise<unknown>;
   readonly #table: string;
   readonly #timeout: number;
@@ -63,9 +69,12 @@ export class Definition {
       if (!isUnsupported(error)) throw error;
     });
     const hasRows = Array.isArray(Object(answer).rows ?? answer);
-    const fault = hasRows && faults[valuesOf(answer)[0] ?? ''];
+    const [found = ''] = hasRows ? valuesOf(answer) : [];
+    if (found === 'autocommit') throw uncommitted(endEachTransaction);
+    const fault = faults[found];
     if (fault)
       throw refusedSetUp('table-definition', new Error(`the table ${this.#table} ${fault}`));
+    this.hasTransactions = found !== 'engine';
     this.hasPassed = true;
   }
 }

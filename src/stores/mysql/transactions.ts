@@ -7,6 +7,12 @@ import { statusOf } from './results.js';
 /** Does nothing, but its result has the server's status. */
 export const askStatus = 'DO 0';
 
+/** Fails in a transaction, without ending it. Otherwise it only confirms the default for the next transaction. */
+const failInTransaction = 'SET TRANSACTION READ WRITE';
+
+export const endEachTransaction =
+  'Turn autocommit on, and make sure that each BEGIN is followed by COMMIT or ROLLBACK before the store gets the connection. Or give the store a pool of its own';
+
 /** The flags of the server's status. */
 const [inTransaction, autocommit] = [1, 2];
 
@@ -17,20 +23,26 @@ export function isUncommitted(status: unknown): boolean {
   return status !== undefined && ((Number(status) & inTransaction) !== 0 || !hasAutocommit(status));
 }
 
-/** Whether one transaction lasts from one statement to the next. Otherwise a savepoint is gone at once. */
-export async function staysInTransaction(query: Query): Promise<boolean> {
+/**
+ * Sets a savepoint, and looks for it with the next statement. Resolves to `open` if one transaction has lasted from one
+ * to the other, `none` if the server has shown that there is no transaction, and `ended` otherwise.
+ */
+export async function transactionOf(query: Query): Promise<'open' | 'none' | 'ended'> {
   try {
-    await query('SAVEPOINT dlock', []);
+    const status = statusOf(await query('SAVEPOINT dlock', []));
+    if (status !== undefined && !isUncommitted(status)) return 'none';
   } catch {
-    // MySQL cannot prepare that statement, as `execute` does. If the connection is lost, this one fails, too.
-    const status = statusOf(await query(askStatus, []));
-    return status === undefined || isUncommitted(status);
+    // MySQL cannot prepare that statement, as `execute` does. Not all clients show which error they have got.
+    return query(failInTransaction, []).then(
+      () => 'none',
+      () => 'open',
+    );
   }
   try {
     await query('RELEASE SAVEPOINT dlock', []);
-    return true;
+    return 'open';
   } catch (error) {
-    if (lacksSavepoint(error)) return false;
+    if (lacksSavepoint(error)) return 'ended';
     throw error;
   }
 }
@@ -42,42 +54,30 @@ export async function staysInTransaction(query: Query): Promise<boolean> {
 export class FunctionGuard {
   readonly #ask: Query;
   #showsStatus = false;
-  /** Whether a statement has run outside any transaction, so that the function does not wrap each one. */
-  #hasRunOutside = false;
 
   constructor(ask: Query) {
-    this.#ask = async (text, values) => {
-      const answer = await ask(text, values);
-      const status = statusOf(answer);
-      this.#showsStatus ||= status !== undefined;
-      this.#hasRunOutside ||= status !== undefined && !isUncommitted(status);
-      return answer;
-    };
+    this.#ask = ask;
   }
 
   async query(text: string, values: unknown[]): Promise<unknown> {
     const answer = await this.#ask(text, values);
-    if (isUncommitted(statusOf(answer))) await this.#refuseUnlessCommitted();
+    const status = statusOf(answer);
+    this.#showsStatus ||= status !== undefined;
+    if (isUncommitted(status)) await this.#refuseUnlessCommitted();
     return answer;
   }
 
-  /**
-   * Asks the server after a grant, if the results lack its status, as those of Kysely do. The statement fails in a
-   * transaction, without ending it. Otherwise it only confirms the default for the next transaction.
-   */
+  /** Asks the server after a grant, if the results lack its status, as those of Kysely do. */
   async confirmGrant(): Promise<void> {
     if (this.#showsStatus) return;
     // After another error the grant counts, since a proxy may not know the statement.
-    const isOpen = await this.#ask('SET TRANSACTION READ WRITE', []).then(
-      () => false,
-      isRefusedInTransaction,
-    );
+    const isOpen = await this.#ask(failInTransaction, []).then(() => false, isRefusedInTransaction);
     if (isOpen) await this.#refuseUnlessCommitted();
   }
 
   async #refuseUnlessCommitted(): Promise<void> {
-    // Behind the function, a pool may send the savepoint over another connection than the statement.
-    if ((await staysInTransaction(this.#ask)) || this.#hasRunOutside)
-      throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
+    // With `none`, a pool behind the function has sent the savepoint over another connection than the statement.
+    if ((await transactionOf(this.#ask)) === 'ended') return;
+    throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
   }
 }

@@ -5,7 +5,7 @@
 import { refusedSetUp } from '../../../base/errors/set-up.js';
 import { warn } from '../../../base/errors/warnings.js';
 
-/** @param mayHaveWritten true if the statement has run in the transaction. */
+/** @param mayHaveWritten false if the request has certainly changed nothing. */
 export function uncommitted(remedy: string, mayHaveWritten = false): Error {
   const cause =
     "the store's connection is in an open transaction, whose rollback could give the lock a second holder";

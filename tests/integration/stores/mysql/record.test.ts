@@ -74,8 +74,12 @@ const clients: Transactions = {
 testTransactions(store, clients);
 
 test('a record through the prepared statements of a pool is refused', async () => {
-  const outside = once(store, 'prepared', 'first', (_lease, run) =>
-    run.recordIn((text, values) => pool.execute(text, values as never)),
-  );
-  await assert.rejects(outside, { name: 'TypeError', message: /instead of the pool/ });
+  const ofMariadb = mariadb.createPool({ ...address, connectionLimit: 1 });
+  await using _pool = { [Symbol.asyncDispose]: () => ofMariadb.end() };
+  for (const each of [pool, ofMariadb]) {
+    const outside = once(store, 'prepared', 'first', (_lease, run) =>
+      run.recordIn((text, values) => Object(each).execute(text, values)),
+    );
+    await assert.rejects(outside, { name: 'TypeError', message: /instead of the pool/ });
+  }
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, describe, test } from 'node:test';
-import { acquire, type Query, settled, tryAcquire } from 'dlock-js';
+import { acquire, once, type Query, settled, tryAcquire } from 'dlock-js';
 import { MysqlStore, schema } from 'dlock-js/mysql';
 import { openStore } from 'dlock-js/open';
 import { CompiledQuery, Kysely, MysqlDialect } from 'kysely';
@@ -15,6 +15,29 @@ after(() => database[Symbol.asyncDispose]());
 const { pool, url } = database;
 const witness = new MysqlStore(pool);
 const query: Query = (text, values) => pool.query(text, values);
+
+/** Sends statements over one connection, in a transaction that `work` is called in. */
+type Within = <T>(work: (query: Query) => Promise<T>) => Promise<T>;
+
+const db = new Kysely({ dialect: new MysqlDialect({ pool: createPool(url) }) });
+after(() => db.destroy());
+
+const throughMysql2 =
+  (method: 'query' | 'execute'): Within =>
+  async (work) => {
+    await using connection = await pool.getConnection();
+    await connection.beginTransaction();
+    const done = work((text, values) => Object(connection)[method](text, values));
+    return await done.finally(() => connection.commit());
+  };
+const clients: Record<string, Within> = {
+  mysql2: throughMysql2('query'),
+  'mysql2 with prepared statements': throughMysql2('execute'),
+  "Kysely, whose results lack the server's status": (work) =>
+    db
+      .transaction()
+      .execute((trx) => work((text, values) => trx.executeQuery(CompiledQuery.raw(text, values)))),
+};
 
 describe('the table', () => {
   const faults: [what: string, change: string, repair: string, RegExp][] = [
@@ -57,6 +80,16 @@ describe('the table', () => {
       for (const store of stores) assert.ok(await (await tryAcquire(store, 'job'))?.release());
     });
   }
+
+  test('may lack transactions, except for recordIn', async () => {
+    await pool.query(schema('plain').replace('InnoDB', 'MyISAM'));
+    const store = new MysqlStore(pool, { table: 'plain' });
+    const recording = once(store, 'report', 'first', (_lease, run) =>
+      throughMysql2('query')((query) => run.recordIn(query)),
+    );
+    await assert.rejects(recording, { name: 'TypeError', message: /change it to InnoDB/ });
+    assert.equal((await once(store, 'report', 'first', () => {})).ran, true);
+  });
 
   test('is read once, also if many attempts begin together', async () => {
     let reads = 0;
@@ -103,8 +136,8 @@ test("a pool's connection in a transaction is refused before a write, and keeps 
   await leaked.beginTransaction();
   await leaked.query('INSERT INTO orders VALUES (1)');
   leaked.release();
-  await assert.rejects(tryAcquire(store, 'free'), refusal);
   await assert.rejects(lease.extend('1h'), refusal);
+  await assert.rejects(tryAcquire(store, 'free'), refusal);
   await using _other = await acquire(witness, 'free');
   await leaked.commit();
   assert.deepEqual((await pool.query('SELECT id FROM orders'))[0], [{ id: 1 }]);
@@ -122,29 +155,6 @@ test('a COMMIT that is on its way causes no refusal', async () => {
   assert.equal(granted, true);
 });
 
-/** Sends statements over one connection, in a transaction that `work` is called in. */
-type Within = <T>(work: (query: Query) => Promise<T>) => Promise<T>;
-
-const db = new Kysely({ dialect: new MysqlDialect({ pool: createPool(url) }) });
-after(() => db.destroy());
-
-const throughMysql2 =
-  (method: 'query' | 'execute'): Within =>
-  async (work) => {
-    await using connection = await pool.getConnection();
-    await connection.beginTransaction();
-    const done = work((text, values) => Object(connection)[method](text, values));
-    return await done.finally(() => connection.commit());
-  };
-const clients: Record<string, Within> = {
-  mysql2: throughMysql2('query'),
-  'mysql2 with prepared statements': throughMysql2('execute'),
-  "Kysely, whose results lack the server's status": (work) =>
-    db
-      .transaction()
-      .execute((trx) => work((text, values) => trx.executeQuery(CompiledQuery.raw(text, values)))),
-};
-
 for (const [client, within] of Object.entries(clients)) {
   test(`${client}: a function in a transaction can neither take nor extend a lock`, async () => {
     const name = randomUUID();
@@ -159,10 +169,24 @@ for (const [client, within] of Object.entries(clients)) {
 
   if (client.includes('prepared')) continue;
   test(`${client}: a function may commit each statement in a transaction of its own`, async () => {
-    const store = new MysqlStore((...statement) => within((query) => query(...statement)));
+    let wraps = false;
+    const store = new MysqlStore((...statement) =>
+      wraps ? within((query) => query(...statement)) : query(...statement),
+    );
     await using _settled = { [Symbol.asyncDispose]: () => settled(store) };
+    if (within === clients.mysql2) await (await acquire(store, randomUUID())).release();
+    wraps = true;
     await using lease = await acquire(store, randomUUID());
     await lease.extend();
     assert.equal(await tryAcquire(witness, lease.name), null);
   });
 }
+
+test("a function is refused if its pool sends the store's question over a connection without the transaction", async () => {
+  await throughMysql2('query')(async (inTransaction) => {
+    const store = new MysqlStore((text, values) =>
+      (text.includes('INSERT') ? inTransaction : query)(text, values),
+    );
+    await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /open transaction/);
+  });
+});

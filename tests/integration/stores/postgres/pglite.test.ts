@@ -103,6 +103,15 @@ describe('the client of a PostgresStore', () => {
     }
   });
 
+  test('in a transaction is refused each time, although the clock of PGlite is coarse', async () => {
+    const store = new PostgresStore((text, values) => database.query(text, values));
+    for (let round = 0; round < 30; round++) {
+      await database.exec('BEGIN');
+      const refused = assert.rejects(store.acquire('a', 't', 1_000), /open transaction/);
+      await refused.finally(() => database.exec('ROLLBACK'));
+    }
+  });
+
   test('may wrap serialization failures and deadlocks: the store still repeats the statement', async () => {
     const row = { token: 't', fence: '42', life: '1000' };
     for (const error of [

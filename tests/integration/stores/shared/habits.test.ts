@@ -153,6 +153,16 @@ const table: Row[] = [
     ['opened MySQL'],
     'fine',
   ],
+  [
+    'autocommit off on the server',
+    (_, meanwhile) =>
+      mysql.pool
+        .query('SET GLOBAL autocommit = 0')
+        .then(meanwhile)
+        .finally(() => mysql.pool.query('SET GLOBAL autocommit = 1')),
+    ['mysql2 pool'],
+    /autocommit/,
+  ],
 ];
 
 const take = async (store: LockStore, name: string) =>

@@ -96,6 +96,7 @@ describe('PostgreSQL quotes the row that fails a constraint', async () => {
     let token = '';
     const run = once(store, 'import', '2026-12-25', (_, { recordIn }) =>
       recordIn(async (_text, values) => {
+        if (values.length === 0) return [];
         token = `${values.find((value) => /^[0-9a-f]{32}$/.test(`${value}`))}`;
         return pool.query('SELECT $1::int', [token]);
       }),

@@ -92,10 +92,11 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
       assert.match(error.message, /"not committed", period .*has not been committed/);
       return true;
     });
+    const failure = new Error('The query has failed:\nno connection');
     const deaf = once(store, job, period, async (_lease, run) => {
-      await run.recordIn(() => Promise.reject(new Error('no connection'))).catch(() => {});
+      await run.recordIn(() => Promise.reject(failure)).catch(() => {});
     });
-    await assert.rejects(deaf, /no connection/);
+    await assert.rejects(deaf, (error) => error === failure);
     assert.ok((await once(store, job, period, importing(job))).ran);
   });
 

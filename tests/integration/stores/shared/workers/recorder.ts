@@ -36,8 +36,8 @@ async function finish(period: number): Promise<boolean> {
       await transaction(async ({ query, write }, onCommit) => {
         reach('the transaction has begun');
         await run.recordIn((text, values) => {
-          // The store may send a SELECT first.
-          if (/^\s*UPDATE/.test(text)) reach('the lock on the period is about to pass on');
+          // The store may send other statements first.
+          if (/^\s*UPDATE/m.test(text)) reach('the lock on the period is about to pass on');
           return query(text, values);
         });
         reach('the period is recorded');
