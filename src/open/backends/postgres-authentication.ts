@@ -56,7 +56,7 @@ export function withGuardedPassword(Base: Constructor): Constructor {
         if (isSigned && !checkServerIdentity(this.host, stream.getPeerCertificate())) return;
         refuse(
           this,
-          'the server asks for the password in clear text, but has no trusted certificate for its host name. Name its authority in sslrootcert, or let it use scram-sha-256. Or accept the risk: add uselibpqcompat=true to the parameters of the URL',
+          'the server asks for the password in clear text, but has no trusted certificate for its host name. Name its authority in sslrootcert, or let it use scram-sha-256. Or accept the risk: give dlock a copy of the URL with sslmode=no-verify, or with sslmode=disable for a local proxy',
         );
       });
     }

@@ -77,11 +77,17 @@ export class PostgresConnection implements SqlConnection {
     return Object(error).code === noSuchTable;
   }
 
-  /** All statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail. */
+  /**
+   * All statements run in one transaction. The lock is needed, since concurrent CREATE TABLE statements fail. At another
+   * isolation level, the guard would miss a table that was created during the wait for that lock.
+   */
   async createTable(statement: string): Promise<void> {
     const guard = refuseSecondTable(this.#table);
+    const lock = `SELECT pg_advisory_xact_lock(${createTableLock});`;
     try {
-      await this.query(`SELECT pg_advisory_xact_lock(${createTableLock}); ${guard} ${statement}`);
+      await this.query(
+        `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ${lock} ${guard} ${statement}`,
+      );
     } catch (cause) {
       const { code, detail } = Object(cause);
       if (code !== secondTable) throw cause;

@@ -68,18 +68,21 @@ function modeOf({ sslmode, ssl, sslaccept, sslrootcert, sslnegotiation }: Parame
 }
 
 /**
- * Whether pg would check the certificate and the host name. Unlike psql, it does so for any URL that mentions TLS, unless
- * the URL turns that off.
+ * Whether pg would check the certificate and the host name. Unlike psql, it does so whenever TLS is asked for, unless the
+ * URL turns that off. This follows pg's order of precedence, so it needs the URL without the variables. Prisma's way to
+ * turn it off counts, too.
  */
 export function isVerifiedByPg({ address, parameters }: StoreUrl): boolean {
-  const { sslmode, ssl, sslrootcert, sslcert, sslaccept, uselibpqcompat } = parameters;
-  const mode = modeOf(parameters);
-  const mentionsTls = mode !== 'prefer' || ssl === 'prefer' || sslmode || sslrootcert || sslcert;
-  const isTurnedOff =
-    ['disable', 'no-verify'].includes(mode) ||
-    sslaccept === 'accept_invalid_certs' ||
-    uselibpqcompat === 'true';
-  return !('path' in address) && Boolean(mentionsTls) && !isTurnedOff;
+  const { sslmode, ssl, sslrootcert, sslcert, sslkey, sslaccept, uselibpqcompat } = parameters;
+  if ('path' in address || sslaccept === 'accept_invalid_certs') return false;
+  const unverified = ['disable', 'no-verify'];
+  if (sslmode || sslrootcert || sslcert || sslkey) {
+    const asInPsql = uselibpqcompat === 'true' ? ['prefer', 'require', 'verify-ca'] : [];
+    return ![...unverified, ...asInPsql].includes(`${sslmode}`);
+  }
+  if (ssl) return ![...unverified, 'false', '0'].includes(ssl);
+  const isAskedFor = /^(prefer|require|verify)/.test(process.env.PGSSLMODE ?? '');
+  return isAskedFor || parameters.sslnegotiation === 'direct';
 }
 
 /** False means without TLS. */

@@ -20,5 +20,5 @@ export const rivalsOf = (table: string) =>
         WHERE name = 'search_path' AND source <> 'client' AND to_regclass('"${table}"') IS NULL)`;
 
 export function aboutSecondTable(name: string, schemas: string): string {
-  return `there is no table ${name} on this session's search_path, but there is one in the schema ${schemas}, and a second table would grant its locks again. Add the parameter schema to the URL: name that schema to share its locks, or another one to keep them apart`;
+  return `there is no table ${name} on this session's search_path, but another schema has one (${schemas}), and a second table would grant its locks again. Add the parameter schema to the URL: name the schema whose locks you want to share, or another one to keep them apart`;
 }

@@ -213,6 +213,10 @@ test('PostgreSQL', async (t) => {
       await assertEach(url, [
         ...unverified.map((each) => [each, refused] as const),
         ['', refused, { PGSSLMODE: 'require' }],
+        ['ssl=true&uselibpqcompat=true', refused],
+        ['ssl=true', refused, { PGSSLMODE: 'no-verify' }],
+        ['ssl=no-verify', ran, { PGSSLMODE: 'require' }],
+        ['', ran, { PGSSLROOTCERT: numbered.certificate }],
         ...['', own, `sslmode=require&${own}`, ...turnedOff].map((each) => [each, ran] as const),
       ]);
       await assertEach(byAddress(url), [[`sslmode=verify-ca&${own}`, refused]]);

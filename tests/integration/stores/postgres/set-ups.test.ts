@@ -7,6 +7,7 @@ import { PostgresStore, schema } from 'dlock-js/postgres';
 import createKnex from 'knex';
 import { CompiledQuery, Kysely, PostgresDialect } from 'kysely';
 import { Pool, type PoolConfig } from 'pg';
+import { eventually } from '../../../../src/testing/fixture.js';
 import { startPgBouncer } from '../../../support/servers/pgbouncer.js';
 import { startPostgres } from '../../../support/servers/postgres.js';
 import { postgresRecipe } from '../../docs/orm-recipes.js';
@@ -108,7 +109,10 @@ describe('a table', { concurrency: 4 }, () => {
 
 describe('if another schema has the table, openStore', { concurrency: 4 }, () => {
   const withShop = () => databaseWith('CREATE SCHEMA shop', schema('shop.dlock_locks'));
-  const refusal = { name: 'StoreError', message: /in the schema shop.*Add the parameter schema/ };
+  const refusal = {
+    name: 'StoreError',
+    message: /schema has one \(shop\).*Add the parameter schema/,
+  };
   const countTables = async (url: string) =>
     (await run(url, "SELECT FROM pg_class WHERE relname = 'dlock_locks'")).length;
 
@@ -117,6 +121,20 @@ describe('if another schema has the table, openStore', { concurrency: 4 }, () =>
     await using store = await openStore(url);
     await assert.rejects(tryAcquire(store, 'job'), refusal);
     assert.equal(await countTables(url), 1);
+  });
+
+  test('creates none while that table is being created, at any isolation level', async () => {
+    const url = await databaseWith('CREATE SCHEMA shop');
+    await using other = openPool(url, { max: 1 });
+    await other.query(
+      `BEGIN; SELECT pg_advisory_xact_lock(7210563984127); ${schema('shop.dlock_locks')}`,
+    );
+    await using store = await openStore(setting(url, 'default_transaction_isolation=serializable'));
+    const refused = assert.rejects(store.acquire('job', 'token', 1_000), /schema has one/);
+    const waiting = "SELECT FROM pg_locks WHERE locktype = 'advisory' AND NOT granted";
+    await eventually('the store waits', async () => (await run(url, waiting)).length > 0);
+    await other.query('COMMIT');
+    await refused;
   });
 
   test("creates none after the application's SET search_path behind a pooler", async () => {
