@@ -24,7 +24,7 @@ export async function reportError(
     const isOurs = error instanceof DlockError && error.lock === name;
     const subject = period === undefined ? jobNamed(name) : runNamed(name, period);
     const message = isOurs ? error.message : `The ${subject} failed: ${reasonOf(error)}`;
-    warn(message + addition, 'DLOCK_SCHEDULE', error, isOurs ? '' : framesOf(error));
+    warn(message + addition + (isOurs ? '' : framesOf(error)), 'DLOCK_SCHEDULE', error);
   };
   try {
     if (onError) await onError(error, { name, period });

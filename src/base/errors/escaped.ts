@@ -1,14 +1,13 @@
-/** Escapes the characters with which a name or a path could move the cursor, reorder a line or fake another one. */
+/** Escapes the characters with which a name or a path could move the cursor, reorder or fake a line, or pass for another. */
 
-/** Joiners and other format characters stay, since emoji and several scripts need them. */
-const controls = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
+/** Includes the invisible format characters, except for the joiners, which emoji and several scripts need. */
+const controls = /(?!\p{Join_Control})[\p{Cc}\p{Cf}\u2028\u2029]/gu;
 
 /** The text in one line. The escapes are those of JSON, so escaped JSON keeps its meaning. */
 export function escaped(text: string): string {
+  const inHex = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return text.replace(controls, (control) =>
-    control < ' '
-      ? JSON.stringify(control).slice(1, -1)
-      : `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    control < ' ' ? JSON.stringify(control).slice(1, -1) : control.split('').map(inHex).join(''),
   );
 }
 

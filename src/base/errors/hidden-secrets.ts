@@ -35,13 +35,28 @@ export function textWithoutSecrets(text: string, { token, passwords }: KnownSecr
  * It looks into errors, arrays and plain objects, but not into other instances, such as the socket of a client.
  */
 export function withoutSecrets(error: unknown, known?: KnownSecrets): unknown {
+  return cleaned(error, known, escapedField);
+}
+
+/** Hides secrets, but escapes nothing. For an error that goes back to the code that threw it. */
+export function withoutSecretsUnescaped(error: unknown, known: KnownSecrets): unknown {
+  return cleaned(error, known, (_key, value) => value);
+}
+
+function cleaned(
+  error: unknown,
+  known: KnownSecrets | undefined,
+  show: typeof escapedField,
+): unknown {
+  const needsEscapes = ([key, { value }]: [PropertyKey, PropertyDescriptor]) =>
+    key === 'message' && show(key, value) !== value;
   const isUnsafe = (start: unknown) => {
     const parts = new Set([start]);
     for (const part of parts) {
       if (typeof part === 'string' && textWithoutSecrets(part, known) !== part) return true;
       if (fieldWithoutCredentials(part)) return true;
       const fields = fieldsOf(part);
-      if (fields.some(isUnescapedMessage)) return true;
+      if (fields.some(needsEscapes)) return true;
       for (const [, { value }] of fields) parts.add(value);
     }
     return false;
@@ -57,7 +72,7 @@ export function withoutSecrets(error: unknown, known?: KnownSecrets): unknown {
     const copy = Object.setPrototypeOf(blank, Object.getPrototypeOf(part));
     copies.set(part, copy);
     for (const [key, { value, enumerable = false }] of fieldsOf(part)) {
-      const safe = escapedField(key, clean(value));
+      const safe = show(key, clean(value));
       const field = { value: safe, enumerable, writable: true, configurable: true };
       Reflect.defineProperty(copy, key, field);
     }
@@ -68,10 +83,6 @@ export function withoutSecrets(error: unknown, known?: KnownSecrets): unknown {
   } catch {
     return error; // it cannot be read, and so cannot be logged either
   }
-}
-
-function isUnescapedMessage([key, { value }]: [PropertyKey, PropertyDescriptor]): boolean {
-  return key === 'message' && typeof value === 'string' && escapedMessage(value) !== value;
 }
 
 /** Other fields, such as `path`, are for programs, and stay exact. */

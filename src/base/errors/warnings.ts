@@ -1,21 +1,18 @@
 /** Process warnings. In a file of its own, since stores need it without the events. */
 import { DlockError } from './errors.js';
-import { escapedMessage, escapedStack } from './escaped.js';
+import { escaped } from './escaped.js';
 
 /**
  * Tells the operator about trouble that no caller hears of, by `process.emitWarning`.
  *
  * @param error what it adds to the message becomes the warning's `detail`. To have a `cause`, the warning would have
  * to be an Error, which Node.js refuses if it comes from a context of node:vm, as under Jest.
- * @param frames lines of a stack to append to the message.
  */
-export function warn(message: string, code: string, error?: unknown, frames = ''): void {
+export function warn(message: string, code: string, error?: unknown): void {
   const facts = error instanceof DlockError ? factsOf(error) : [];
-  const detail = facts
-    .filter((fact) => !message.includes(fact))
-    .map(escapedMessage)
-    .join('\n');
-  const text = escapedMessage(message) + escapedStack(frames);
+  const detail = facts.filter((fact) => !message.includes(fact)).join('\n');
+  // The message may quote the error of a job, whose lines stay.
+  const text = message.split(/\r?\n/).map(escaped).join('\n');
   process.emitWarning(text, { type: 'DlockWarning', code, ...(detail && { detail }) });
 }
 

@@ -16,7 +16,7 @@ import { PostgresStore, schema } from '../../../../src/stores/postgres/index.js'
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
 
 const controls =
-  '\n\r\t\u001b\u007f\u0085\u009b\u061c\u200e\u200f\u2028\u2029\u202a\u202e\u2066\u2069';
+  '\n\r\t\u001b\u007f\u0085\u009b\u061c\u200e\u200f\u2028\u2029\u202a\u202e\u2066\u2069\u200b\ufeff\u{e0041}';
 const escapes = JSON.stringify(controls)
   .slice(1, -1)
   .replace(/[^ -~]/g, (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`);
@@ -86,13 +86,13 @@ test('a refused URL, table or pattern is escaped', async () => {
   }
 });
 
-test("a warning escapes the error of a job's body, and keeps its frames on their lines", async () => {
+test("a warning escapes the error of a job's body, but keeps its lines and its frames", async () => {
   const warned = nextEvent(process, 'warning');
   const body = () => Promise.reject(new Error(name));
   const job = schedule(new MemoryStore(), 'import', '1s', body, { ttl: 500 });
   const [{ message }] = await warned.finally(() => job.stop());
-  assertEscaped(message);
-  assert.match(message, /\n {4}at .*escaped\.test\.ts/);
+  assertEscaped(message.replace('a\n', 'a\\n'));
+  assert.match(message, /failed: a\n.*\n {4}at .*escaped\.test\.ts/);
 });
 
 test('the statement for a missing table keeps its lines, also in the error of a quorum', async () => {
