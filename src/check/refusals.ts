@@ -3,7 +3,7 @@ import { causesOf, reasonOf } from '../base/errors/errors.js';
 import { faultOf } from '../base/errors/set-up.js';
 import * as mysql from '../stores/mysql/errors.js';
 import * as postgres from '../stores/postgres/errors.js';
-import { briefly, type Finding, finding, refused } from './findings.js';
+import { briefly, type Finding, finding } from './findings.js';
 import { readOnly, tableMissing } from './servers/reading.js';
 
 /** Redis has no codes for its errors, and neither have the errors that the stores themselves raise. */
@@ -30,7 +30,7 @@ const notWritablePrimary = 10107;
 export function findingForSetUp(error: unknown): Finding | undefined {
   for (const each of causesOf(error)) {
     const fault = faultOf(each);
-    if (fault) return refused(fault, reasonOf(each));
+    if (fault) return finding(fault, `The store refuses to take locks: ${reasonOf(each)}.`);
   }
   return undefined;
 }

@@ -72,7 +72,7 @@ export function tableMissing(table: string): Finding {
 export function inTransaction(): Finding {
   return finding(
     'uncommitted',
-    "The store's client has a connection with an open transaction. There, the store either refuses to take locks, or a rollback gives them a second holder. Give the store a pool of its own.",
+    "The store's client has a connection with an open transaction, or with autocommit off. There, the store either refuses to take locks, or a rollback gives them a second holder. Give the store a pool of its own.",
   );
 }
 

@@ -138,7 +138,7 @@ describe('the client', { concurrency: 4 }, () => {
 
   for (const [statement, message] of [
     ['BEGIN', /open transaction/],
-    ['SET autocommit = 0', /Turn autocommit on/],
+    ['SET autocommit = 0', /autocommit/],
   ] as const) {
     test(`has sent ${statement}`, async () => {
       await using connection = await createConnection(await databaseWith(table));
@@ -158,6 +158,14 @@ describe('the server', async () => {
   test('is one of two behind an address', async () => {
     await using balancer = await startBalancer([server, other]);
     await assertFinds(withPort(url, balancer), { 'several-servers': /got a lock/ });
+  });
+
+  test('has autocommit off, and the check leaves no transaction open', async (t) => {
+    await run(otherUrl, 'SET GLOBAL autocommit = 0');
+    t.after(() => run(otherUrl, 'SET GLOBAL autocommit = 1'));
+    await using connection = await createConnection(otherUrl);
+    await assertFinds(new MysqlStore(connection), { uncommitted: /autocommit/ });
+    await connection.query('SET TRANSACTION READ WRITE'); // fails in a transaction
   });
 
   test('does not flush commits', async (t) => {
@@ -199,6 +207,8 @@ describe('the server', async () => {
       assertFinds(withPort(url, balancer), { replica: /Some connections/ }),
     ]);
     assert.deepEqual(await run(otherUrl, 'SELECT * FROM dlock_locks'), []);
+    await run(otherUrl, 'CREATE TABLE copy AS SELECT * FROM dlock_locks');
+    await assertUnsafe(`${otherUrl}?table=copy`, { 'table-definition': /primary key/ });
   });
 
   test('replicates, with or without read_only', async () => {

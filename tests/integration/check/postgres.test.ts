@@ -96,7 +96,7 @@ const tables: [what: string, statements: string[], Expected][] = [
   [
     'is only in another schema',
     ['CREATE SCHEMA shop', schema('shop.dlock_locks')],
-    { 'table-missing': /refuses.*schema shop/, 'second-table': /schema shop/ },
+    { 'table-missing': /schema has one \(shop\)/, 'second-table': /schema shop/ },
   ],
 ];
 
