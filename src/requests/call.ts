@@ -1,4 +1,5 @@
 /** Connects a request to the code that waits for its answer. */
+import { isRefusedAfterWrite } from '../base/errors/set-up.js';
 import { clock } from '../base/time/clock.js';
 import { type Caller, NotSent } from './admission.js';
 
@@ -33,7 +34,9 @@ export class Call<T> implements Caller {
     this.#handlers?.send(this).then(
       (answer) => this.#handlers?.succeed(answer),
       (cause) => {
-        if (mostSends > 1 && !(cause instanceof NotSent)) this.send(mostSends - 1);
+        // A repetition would wait for the row that the refused write has locked, and its timeout would hide the cause.
+        const isFinal = cause instanceof NotSent || isRefusedAfterWrite(cause);
+        if (mostSends > 1 && !isFinal) this.send(mostSends - 1);
         else this.#handlers?.fail(cause);
       },
     );

@@ -9,7 +9,16 @@ const mark = Symbol.for('dlock-js.refused');
 
 /** @param mayHaveWritten true if the request may have written something before the store noticed the fault. */
 export function refusedSetUp(fault: SetUpFault, error: Error, mayHaveWritten = false): Error {
-  return Object.defineProperty(error, mark, { value: { fault, mayHaveWritten } });
+  return Object.defineProperty(error, mark, {
+    value: { fault, mayHaveWritten },
+    configurable: true,
+  });
+}
+
+/** Rethrows the error of a request's later step. If that is a refusal, the earlier steps may have written something. */
+export function throwAfterWrite(error: unknown): never {
+  const fault = faultOf(error);
+  throw fault ? refusedSetUp(fault, error as Error, true) : error;
 }
 
 export function faultOf(error: unknown): SetUpFault | undefined {
@@ -19,4 +28,9 @@ export function faultOf(error: unknown): SetUpFault | undefined {
 /** Whether the store has refused the request before it could change anything. */
 export function hadNoEffect(error: unknown): boolean {
   return Object(error)[mark]?.mayHaveWritten === false;
+}
+
+/** Whether the store has refused the request although it may have written something. */
+export function isRefusedAfterWrite(error: unknown): boolean {
+  return Object(error)[mark]?.mayHaveWritten === true;
 }

@@ -21,25 +21,25 @@ export function isTable(table: string, ofSchema = 'TABLE_SCHEMA', ofName = 'TABL
 }
 
 /**
- * Returns `autocommit`, a key of `faults`, `engine` if that has no transactions, or `none`.
+ * Returns `autocommit`, a key of `faults`, `engine` if that has no transactions, or NULL.
  *
  * - If MySQL's default is to have `autocommit` off, a session's status still says that it is on.
  * - A view passes, since it has no keys of its own. Only a user with the privilege TRIGGER sees triggers.
  * - The statement also names the table itself, so that it fails like any other if the table is missing.
  */
-const findFault = (table: string) => `SELECT CASE WHEN @@autocommit = 0 THEN 'autocommit'
+const findFault = (table: string) => `SELECT IF(@@autocommit = 0, 'autocommit', (SELECT CASE
   WHEN NOT EXISTS (SELECT 1 FROM information_schema.STATISTICS WHERE ${isTable(table)} AND NON_UNIQUE = 0
     GROUP BY INDEX_NAME HAVING COUNT(*) = 1 AND MAX(LOWER(COLUMN_NAME)) = 'id') THEN 'key'
   WHEN EXISTS (SELECT 1 FROM information_schema.COLUMNS WHERE ${isTable(table)} AND LOWER(EXTRA) LIKE '%auto_increment%')
     THEN 'counter'
   WHEN EXISTS (SELECT 1 FROM information_schema.TRIGGERS WHERE ${isTable(table, 'EVENT_OBJECT_SCHEMA', 'EVENT_OBJECT_TABLE')}
     AND EVENT_MANIPULATION = 'UPDATE') THEN 'trigger'
-  WHEN ENGINE IN ('MyISAM', 'Aria', 'MEMORY') THEN 'engine' ELSE 'none' END AS fault
+  WHEN ENGINE IN ('MyISAM', 'Aria', 'MEMORY') THEN 'engine' END
 FROM information_schema.TABLES
-WHERE ${isTable(table)} AND TABLE_TYPE <> 'VIEW' AND NOT EXISTS (SELECT 1 FROM ${quoted(table)} WHERE FALSE)`;
+WHERE ${isTable(table)} AND TABLE_TYPE <> 'VIEW' AND NOT EXISTS (SELECT 1 FROM ${quoted(table)} WHERE FALSE))) AS fault`;
 
 export class Definition {
-  /** A fault is not remembered, so a table that has been repaired works at once. */
+  /** A refusal is not remembered, so a table that has been repaired works at once. */
   hasPassed = false;
   /** Locks also work without them, but a rollback would not undo the record of a run. */
   hasTransactions = true;

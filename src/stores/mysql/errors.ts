@@ -1,5 +1,5 @@
 /** The errors of MySQL and MariaDB that the store handles, also if a query builder has wrapped them. */
-import { causesOf } from '../../base/errors/errors.js';
+import { causesOf, reasonOf } from '../../base/errors/errors.js';
 
 /**
  * The server has rolled the statement back, and it can be repeated:
@@ -32,8 +32,12 @@ export const isTableMissing = (error: unknown) => errnoOf(error) === noSuchTable
 export const lacksColumn = (error: unknown) => unusableColumn.includes(errnoOf(error));
 export const isUnsupported = (error: unknown) => unsupported.includes(errnoOf(error));
 export const lacksSavepoint = (error: unknown) => errnoOf(error) === 1305;
-export const isRefusedInTransaction = (error: unknown) => errnoOf(error) === 1568;
 export const isReadOnly = (error: unknown) => readOnly.includes(errnoOf(error));
+
+/** Whether a statement is not allowed in a transaction. Prisma has the number only in the message. */
+export function isRefusedInTransaction(error: unknown): boolean {
+  return errnoOf(error) === 1568 || /\b1568\b/.test(reasonOf(error));
+}
 
 /** Whether the error is about a row or the table, so that a new connection would not help. */
 export function isAboutTable(error: unknown): boolean {

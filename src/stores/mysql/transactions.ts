@@ -7,9 +7,6 @@ import { statusOf } from './results.js';
 /** Does nothing, but its result has the server's status. */
 export const askStatus = 'DO 0';
 
-/** Fails in a transaction, without ending it. Otherwise it only confirms the default for the next transaction. */
-const failInTransaction = 'SET TRANSACTION READ WRITE';
-
 export const endEachTransaction =
   'Turn autocommit on, and make sure that each BEGIN is followed by COMMIT or ROLLBACK before the store gets the connection. Or give the store a pool of its own';
 
@@ -32,11 +29,8 @@ export async function transactionOf(query: Query): Promise<'open' | 'none' | 'en
     const status = statusOf(await query('SAVEPOINT dlock', []));
     if (status !== undefined && !isUncommitted(status)) return 'none';
   } catch {
-    // MySQL cannot prepare that statement, as `execute` does. Not all clients show which error they have got.
-    return query(failInTransaction, []).then(
-      () => 'none',
-      () => 'open',
-    );
+    // MySQL cannot prepare that statement, as `execute` does.
+    return (await isInTransaction(query)) ? 'open' : 'none';
   }
   try {
     await query('RELEASE SAVEPOINT dlock', []);
@@ -48,36 +42,26 @@ export async function transactionOf(query: Query): Promise<'open' | 'none' | 'en
 }
 
 /**
- * Refuses the answers that a query function brings from an open transaction. The function may wrap each statement in a
+ * Rejects if a query function has brought this answer from an open transaction. The function may wrap each statement in a
  * transaction of its own, though, since it has then committed the statement before it answers.
  */
-export class FunctionGuard {
-  readonly #ask: Query;
-  #showsStatus = false;
-
-  constructor(ask: Query) {
-    this.#ask = ask;
-  }
-
-  async query(text: string, values: unknown[]): Promise<unknown> {
-    const answer = await this.#ask(text, values);
-    const status = statusOf(answer);
-    this.#showsStatus ||= status !== undefined;
-    if (isUncommitted(status)) await this.#refuseUnlessCommitted();
-    return answer;
-  }
-
-  /** Asks the server after a grant, if the results lack its status, as those of Kysely do. */
-  async confirmGrant(): Promise<void> {
-    if (this.#showsStatus) return;
-    // After another error the grant counts, since a proxy may not know the statement.
-    const isOpen = await this.#ask(failInTransaction, []).then(() => false, isRefusedInTransaction);
-    if (isOpen) await this.#refuseUnlessCommitted();
-  }
-
-  async #refuseUnlessCommitted(): Promise<void> {
-    // With `none`, a pool behind the function has sent the savepoint over another connection than the statement.
-    if ((await transactionOf(this.#ask)) === 'ended') return;
+export async function confirmCommit(query: Query, answer: unknown): Promise<void> {
+  const status = statusOf(answer);
+  // The results of some clients, such as Kysely, lack the status. A proxy that does not know the statement passes.
+  const isOpen =
+    status === undefined ? await isInTransaction(query).catch(() => false) : isUncommitted(status);
+  // With `none`, a pool behind the function has sent the savepoint over another connection than the statement.
+  if (isOpen && (await transactionOf(query)) !== 'ended')
     throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
+}
+
+/** The statement fails in a transaction, without ending it. Otherwise it only confirms the default for the next one. */
+async function isInTransaction(query: Query): Promise<boolean> {
+  try {
+    await query('SET TRANSACTION READ WRITE', []);
+    return false;
+  } catch (error) {
+    if (isRefusedInTransaction(error)) return true;
+    throw error;
   }
 }

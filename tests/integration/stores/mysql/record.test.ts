@@ -73,6 +73,15 @@ const clients: Transactions = {
 
 testTransactions(store, clients);
 
+test('a record fails if the statements that look for its transaction fail', async () => {
+  const failing = once(store, 'busy', 'first', (_lease, run) =>
+    run.recordIn((text, values) =>
+      /^(SAVEPOINT|SET)/.test(text) ? Promise.reject(new Error('busy')) : pool.query(text, values),
+    ),
+  );
+  await assert.rejects(failing, /^Error: busy$/);
+});
+
 test('a record through the prepared statements of a pool is refused', async () => {
   const ofMariadb = mariadb.createPool({ ...address, connectionLimit: 1 });
   await using _pool = { [Symbol.asyncDispose]: () => ofMariadb.end() };

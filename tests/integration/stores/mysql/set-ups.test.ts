@@ -126,7 +126,7 @@ describe('the table', () => {
 
 const refusal = { name: 'StoreError', message: /open transaction.*pool of its own/ };
 
-test("a pool's connection in a transaction is refused before a write, and keeps that transaction", async () => {
+test("a pool's connection in a transaction is refused before a write, and keeps that transaction", async (t) => {
   await pool.query('CREATE TABLE orders (id int)');
   const shared = database.connect();
   const store = new MysqlStore(shared);
@@ -139,6 +139,9 @@ test("a pool's connection in a transaction is refused before a write, and keeps 
   await assert.rejects(lease.extend('1h'), refusal);
   await assert.rejects(tryAcquire(store, 'free'), refusal);
   await using _other = await acquire(witness, 'free');
+  const { mock } = t.mock.method(shared, 'getConnection');
+  await settled(store, { wait: 100 });
+  assert.equal(mock.callCount(), 0, 'no release follows');
   await leaked.commit();
   assert.deepEqual((await pool.query('SELECT id FROM orders'))[0], [{ id: 1 }]);
   await lease.extend();
@@ -164,6 +167,7 @@ for (const [client, within] of Object.entries(clients)) {
       await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /open transaction/);
       await assert.rejects(store.extend(name, 'token', 600_000), /open transaction/);
       await assert.rejects(store.releaseAfter(name, 'token', 600_000), /open transaction/);
+      assert.equal(await store.release(name, 'token'), true);
     });
   });
 
@@ -185,8 +189,42 @@ for (const [client, within] of Object.entries(clients)) {
 test("a function is refused if its pool sends the store's question over a connection without the transaction", async () => {
   await throughMysql2('query')(async (inTransaction) => {
     const store = new MysqlStore((text, values) =>
-      (text.includes('INSERT') ? inTransaction : query)(text, values),
+      (text.includes('INSERT INTO') ? inTransaction : query)(text, values),
     );
     await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /open transaction/);
   });
+});
+
+test('an attempt that is refused after its write is not repeated', async () => {
+  let inserts = 0;
+  await throughMysql2('query')(async (inTransaction) => {
+    const store = new MysqlStore((text, values) => {
+      if (text.includes('INSERT INTO')) inserts++;
+      return inTransaction(text, values);
+    });
+    await assert.rejects(tryAcquire(store, randomUUID()), refusal);
+  });
+  assert.equal(inserts, 1);
+});
+
+test('a waiting caller that is refused after it has joined the queue gives its place up', async () => {
+  const shared = database.connect();
+  const connection = await shared.getConnection();
+  const leaked = await shared.getConnection();
+  await leaked.beginTransaction();
+  const count = async () => Object((await pool.query('SELECT COUNT(*) AS n FROM waited'))[0])[0].n;
+  await pool.query(schema('waited'));
+  await using _held = await acquire(new MysqlStore(pool, { table: 'waited' }), 'job');
+  let refusals = 0;
+  const getConnection = async () => {
+    const isQueued = (await count()) > 1 && refusals++ < 2;
+    return Object.create(isQueued ? leaked : connection, { release: { value() {} } });
+  };
+  const store = new MysqlStore(Object.assign(Object.create(shared), { getConnection }), {
+    table: 'waited',
+  });
+  await assert.rejects(acquire(store, 'job'), refusal);
+  await settled(store);
+  assert.equal(await count(), 1);
+  await leaked.rollback();
 });
