@@ -8,12 +8,13 @@ import { columnOf } from '../shared/sql/rows.js';
 import type { PostgresQuery } from './clients.js';
 
 /**
- * The two times are equal if the statement has begun its own transaction in the simple protocol, which shows no unnamed
- * cursor. In the other protocol they prove nothing, since a clock as coarse as PGlite's can make them equal.
+ * The two times are equal if the statement has begun its own transaction, and was sent in the simple protocol. A clock
+ * without microseconds, such as PGlite's, can also make them equal, and so proves nothing.
  */
 const probe = `
 SELECT CASE WHEN current_setting('dlock.probed', true) = 'marked' THEN 'open'
-  WHEN transaction_timestamp() = statement_timestamp() AND NOT EXISTS (SELECT FROM pg_cursors WHERE name = '') THEN 'none'
+  WHEN transaction_timestamp() = statement_timestamp()
+    AND mod(CAST(extract(microseconds FROM statement_timestamp()) AS int), 1000) <> 0 THEN 'none'
   ELSE set_config('dlock.probed', 'marked', true) END AS state`;
 
 /** Outside a transaction, this takes one request with most clients. */
