@@ -38,7 +38,7 @@ export function withoutSecrets(error: unknown, known?: KnownSecrets): unknown {
   return cleaned(error, known, escapedField);
 }
 
-/** Hides secrets, but escapes nothing. For an error that goes back to the code that threw it. */
+/** Hides secrets, but escapes nothing. For an error that may go back to the code that threw it. */
 export function withoutSecretsUnescaped(error: unknown, known: KnownSecrets): unknown {
   return cleaned(error, known, (_key, value) => value);
 }

@@ -1,6 +1,6 @@
 /** Process warnings. In a file of its own, since stores need it without the events. */
 import { DlockError } from './errors.js';
-import { escaped } from './escaped.js';
+import { escaped, escapedMessage } from './escaped.js';
 
 /**
  * Tells the operator about trouble that no caller hears of, by `process.emitWarning`.
@@ -10,7 +10,10 @@ import { escaped } from './escaped.js';
  */
 export function warn(message: string, code: string, error?: unknown): void {
   const facts = error instanceof DlockError ? factsOf(error) : [];
-  const detail = facts.filter((fact) => !message.includes(fact)).join('\n');
+  const detail = facts
+    .filter((fact) => !message.includes(fact))
+    .map(escapedMessage)
+    .join('\n');
   // The message may quote the error of a job, whose lines stay.
   const text = message.split(/\r?\n/).map(escaped).join('\n');
   process.emitWarning(text, { type: 'DlockWarning', code, ...(detail && { detail }) });

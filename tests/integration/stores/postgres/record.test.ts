@@ -1,5 +1,7 @@
 /** `once` in PostgreSQL, recorded in the same transaction as its results. */
-import { after } from 'node:test';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { once } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { schema } from 'dlock-js/postgres';
 import { drizzle } from 'drizzle-orm/node-postgres';
@@ -74,4 +76,12 @@ after(async () => {
   await bouncer.stop();
   await server.stop();
 });
+test("an opened store passes on the error of recordIn's function unchanged", async () => {
+  const failure = new Error('The query has failed:\nno connection');
+  const failing = once(pooled, 'fails', 'first', (_lease, run) =>
+    run.recordIn(() => Promise.reject(failure)),
+  );
+  await assert.rejects(failing, (error) => error === failure);
+});
+
 testTransactions(pooled, clientsAt(bouncer.url), ' behind PgBouncer');

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { checkStore } from '../../../../src/check/index.js';
-import { acquire, once, type StoreError, tryAcquire } from '../../../../src/index.js';
+import { acquire, locked, once, type StoreError, tryAcquire } from '../../../../src/index.js';
 import { openStore } from '../../../../src/open/index.js';
 import { schedule } from '../../../../src/schedule/index.js';
 import { FileStore } from '../../../../src/stores/file/index.js';
@@ -93,6 +93,17 @@ test("a warning escapes the error of a job's body, but keeps its lines and its f
   const [{ message }] = await warned.finally(() => job.stop());
   assertEscaped(message.replace('a\n', 'a\\n'));
   assert.match(message, /failed: a\n.*\n {4}at .*escaped\.test\.ts/);
+});
+
+test("a warning escapes the code of a client's error", async () => {
+  const warned = nextEvent(process, 'warning');
+  const store = new MemoryStore();
+  const failure = Object.assign(new Error('no'), { code: name });
+  await locked(store, 'import', () =>
+    Object.assign(store, { release: () => Promise.reject(failure) }),
+  );
+  const [{ detail }] = await warned;
+  assertEscaped(detail);
 });
 
 test('the statement for a missing table keeps its lines, also in the error of a quorum', async () => {
