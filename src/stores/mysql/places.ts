@@ -111,7 +111,7 @@ export function join(
   const text = `${setLockTimeout}INSERT INTO ${table} (id, holder, ends, fence)
 VALUES (UNHEX(?), UNHEX(?), ${now} + ? * 1000, LAST_INSERT_ID(LEAST(${now}, ?)))
 ON DUPLICATE KEY UPDATE fence = LAST_INSERT_ID(fence), ends = VALUES(ends)`;
-  return { text, values: [placeOf(request), request.holder, life, since] };
+  return { text, values: [placeOf(request), request.holder, life, since], mustCommit: true };
 }
 
 /**

@@ -8,8 +8,8 @@ import { columnOf } from '../shared/sql/rows.js';
 import type { PostgresQuery } from './clients.js';
 
 /**
- * The two times are equal if the statement has begun its own transaction, and was sent in the simple protocol. A clock
- * without microseconds, such as PGlite's, can also make them equal, and so proves nothing.
+ * Equal times show that the statement has begun its own transaction, unless the clock lacks microseconds, as that of
+ * PGlite does. Unequal times prove nothing, since a prepared statement begins its transaction before it runs.
  */
 const probe = `
 SELECT CASE WHEN current_setting('dlock.probed', true) = 'marked' THEN 'open'

@@ -7,6 +7,7 @@ import { MysqlStore, schema } from 'dlock-js/mysql';
 import { openStore } from 'dlock-js/open';
 import { CompiledQuery, Kysely, MysqlDialect } from 'kysely';
 import { createPool } from 'mysql2';
+import { eventually } from '../../../../src/testing/fixture.js';
 import { openDatabase } from '../../../support/mysql.js';
 import { never } from '../../../support/scripted-store.js';
 
@@ -87,7 +88,7 @@ describe('the table', () => {
     const recording = once(store, 'report', 'first', (_lease, run) =>
       throughMysql2('query')((query) => run.recordIn(query)),
     );
-    await assert.rejects(recording, { name: 'TypeError', message: /change it to InnoDB/ });
+    await assert.rejects(recording, { name: 'TypeError', message: /engine to InnoDB/ });
     assert.equal((await once(store, 'report', 'first', () => {})).ran, true);
   });
 
@@ -177,7 +178,7 @@ for (const [client, within] of Object.entries(clients)) {
     const store = new MysqlStore((...statement) =>
       wraps ? within((query) => query(...statement)) : query(...statement),
     );
-    await using _settled = { [Symbol.asyncDispose]: () => settled(store) };
+    await using _settled = { [Symbol.asyncDispose]: async () => void (await settled(store)) };
     if (within === clients.mysql2) await (await acquire(store, randomUUID())).release();
     wraps = true;
     await using lease = await acquire(store, randomUUID());
@@ -227,4 +228,35 @@ test('a waiting caller that is refused after it has joined the queue gives its p
   await settled(store);
   assert.equal(await count(), 1);
   await leaked.rollback();
+});
+
+test('a function in a transaction cannot renew its place in the queue', async () => {
+  const name = randomUUID();
+  await using _held = await acquire(witness, name);
+  await witness.acquire(name, 'ahead', 60_000, 60_000);
+  let send = query;
+  const store = new MysqlStore((...statement) => send(...statement));
+  const wait = () => store.acquire(name, 'token', 60_000, 1);
+  await wait();
+  await throughMysql2('query')(async (inTransaction) => {
+    send = inTransaction;
+    const isRefused = () =>
+      wait().then(
+        () => false,
+        ({ message }) => /open transaction/.test(message),
+      );
+    await eventually('the store refuses', isRefused, 10_000);
+  });
+});
+
+test("a function is refused in a transaction also if it keeps only the messages of its client's errors", async () => {
+  await throughMysql2('query')(async (inTransaction) => {
+    const store = new MysqlStore((...statement) =>
+      inTransaction(...statement).then(
+        (answer) => ({ insertId: Object(answer)[0].insertId }),
+        ({ message }) => Promise.reject(new Error(`database: ${message}`)),
+      ),
+    );
+    await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /open transaction/);
+  });
 });
