@@ -97,10 +97,7 @@ describe('on call', { concurrency: 3 }, () => {
         await named(lease);
         const { stdout } = await dlock(['--status'], how());
         assert.match(`${stdout}`, /^LOCK +HOLDER +HELD FOR +EXPIRES IN +WAITING\n/);
-        assert.match(
-          `${stdout}`,
-          /^customer.42 +web-3 é\\u\{1b\} +(\dm )?\d+s +[345]m \d+s +[0-]$/m,
-        );
+        assert.match(`${stdout}`, /^customer.42 +web-3 é\\u001b +(\dm )?\d+s +[345]m \d+s +[0-]$/m);
         assert.doesNotMatch(`${stdout}`, /"today"/);
 
         assert.equal((await dlock(['--break', name], how())).exitCode, 0);

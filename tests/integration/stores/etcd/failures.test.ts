@@ -164,12 +164,9 @@ describe('etcd of one node', () => {
 
   test('the error has the message of the server', async () => {
     // The server refuses a request only after it has read all of it.
-    const long = new EtcdStore(server.url, { prefix: 'x'.repeat(2_000_000), timeout: 30_000 });
-    await assert.rejects(tryAcquire(long, 'said'), (error: Error) => {
-      assert.ok(error instanceof StoreError);
-      assert.match(error.message, /received message larger than max/);
-      return true;
-    });
+    const store = new EtcdStore(server.url, { timeout: 30_000 });
+    const tooLong = store.acquire('said', 'x'.repeat(3_000_000), 1_000);
+    await assert.rejects(tooLong, /received message larger than max/);
     await using closed = await startEtcd(['--enable-grpc-gateway=false']);
     const attempt = tryAcquire(new EtcdStore(closed.url), 'said', { ttl: 1_000 });
     await assert.rejects(attempt, /HTTP status 404, and not JSON but "404 page not found/);

@@ -28,7 +28,7 @@ const store = create();
 
 test('further columns: the server accepts every statement', async () => {
   const texts = Object.values({ ...plain, ...queued })
-    .map((each) => (typeof each === 'function' ? each('dlock_locks') : each))
+    .map((each) => (typeof each === 'function' ? each('dlock_locks', '$1') : each))
     .filter((text) => /^\s*(WITH|SELECT|INSERT|UPDATE)\b/.test(text));
   assert.ok(texts.length >= 13, `${texts.length} statements`);
   for (const text of texts) await pool.query(`PREPARE checked AS ${text}; DEALLOCATE checked`);
