@@ -34,9 +34,11 @@ export const isUnsupported = (error: unknown) => unsupported.includes(errnoOf(er
 export const lacksSavepoint = (error: unknown) => errnoOf(error) === 1305;
 export const isReadOnly = (error: unknown) => readOnly.includes(errnoOf(error));
 
-/** Whether a statement is not allowed in a transaction. Some wrappers keep only the server's message. */
+/** Whether a statement is not allowed in a transaction. Some wrappers keep only a message, with the number or with the server's text. */
 export function isRefusedInTransaction(error: unknown): boolean {
-  return errnoOf(error) === 1568 || /while a transaction is in progress/.test(reasonOf(error));
+  return (
+    errnoOf(error) === 1568 || /\b1568\b|while a transaction is in progress/.test(reasonOf(error))
+  );
 }
 
 /** Whether the error is about a row or the table, so that a new connection would not help. */

@@ -249,14 +249,16 @@ test('a function in a transaction cannot renew its place in the queue', async ()
   });
 });
 
-test("a function is refused in a transaction also if it keeps only the messages of its client's errors", async () => {
-  await throughMysql2('query')(async (inTransaction) => {
-    const store = new MysqlStore((...statement) =>
-      inTransaction(...statement).then(
-        (answer) => ({ insertId: Object(answer)[0].insertId }),
-        ({ message }) => Promise.reject(new Error(`database: ${message}`)),
-      ),
-    );
-    await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /open transaction/);
+for (const field of ['message', 'errno']) {
+  test(`a function is refused in a transaction also if it keeps only the ${field} of an error`, async () => {
+    await throughMysql2('query')(async (inTransaction) => {
+      const store = new MysqlStore((...statement) =>
+        inTransaction(...statement).then(
+          (answer) => ({ insertId: Object(answer)[0].insertId }),
+          (error) => Promise.reject(new Error(`database: ${error[field]}`)),
+        ),
+      );
+      await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /open transaction/);
+    });
   });
-});
+}
