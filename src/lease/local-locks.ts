@@ -3,6 +3,7 @@
 import { type ConnectionHints, hintsOf } from '../base/connection-hints.js';
 import type { Moment } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
+import { BreakListener, type Doubted } from './break-listener.js';
 
 /** A lease of this process, as far as the queue for its lock needs it. */
 export interface LocalLease {
@@ -43,11 +44,13 @@ type Locks = Record<string, LocalLock>;
 const all = new WeakMap<LockStore, Locks>();
 
 /** This process's leases on one lock, and its queue of callers. Exists only while there is a lease or a queue. */
-export class LocalLock {
+export class LocalLock implements Doubted {
+  previous: Doubted | undefined;
+  next: Doubted | undefined;
   readonly #locks: Locks;
   readonly #name: string;
   readonly #hints: ConnectionHints | undefined;
-  readonly #stopListening: (() => void) | undefined;
+  readonly #breaks: BreakListener | undefined;
   /** The leases that this process holds: at most one, unless the lock is shared. */
   readonly leases: LocalLease[] = [];
   queue: Successors | undefined;
@@ -68,9 +71,8 @@ export class LocalLock {
     this.#name = name;
     this.#hints = hints;
     hints?.countLocks(1);
-    this.#stopListening = hints?.onBreak?.(() => {
-      for (const lease of this.leases) lease.doubt();
-    });
+    this.#breaks = BreakListener.of(hints);
+    this.#breaks?.add(this);
   }
 
   /** Removes the lease, and tells the waiting callers. Does nothing if the lease was removed before. */
@@ -91,6 +93,6 @@ export class LocalLock {
     if (this.queue || this.leases.length > 0 || this.#locks[this.#name] !== this) return;
     delete this.#locks[this.#name];
     this.#hints?.countLocks(-1, cause);
-    this.#stopListening?.();
+    this.#breaks?.delete(this);
   }
 }

@@ -1,0 +1,60 @@
+/** Casts doubt on the leases of a store when one of its connections has broken. */
+import type { OnBreak } from '../base/breaks.js';
+import type { ConnectionHints } from '../base/connection-hints.js';
+import { outsideCallers } from '../base/context.js';
+import { Line, type Linked } from '../base/line.js';
+import { clock } from '../base/time/clock.js';
+
+/**
+ * The listening goes on for up to this many milliseconds after the last lock, since it is slow to begin it anew for each.
+ * It must end, or the client would keep an unused store alive.
+ */
+const linger = 1_000;
+
+export interface Doubted extends Linked<Doubted> {
+  readonly leases: readonly { doubt(): void }[];
+}
+
+const listeners = new WeakMap<ConnectionHints, BreakListener>();
+
+/** One listener for all locks of a store. */
+export class BreakListener {
+  readonly #onBreak: OnBreak;
+  readonly #locks = new Line<Doubted>();
+  #stop: (() => void) | undefined;
+  #timer: unknown;
+
+  /** Undefined if the store reports no breaks. */
+  static of(hints: ConnectionHints | undefined): BreakListener | undefined {
+    if (!hints?.onBreak) return undefined;
+    if (!listeners.has(hints)) listeners.set(hints, new BreakListener(hints.onBreak));
+    return listeners.get(hints);
+  }
+
+  private constructor(onBreak: OnBreak) {
+    this.#onBreak = onBreak;
+  }
+
+  add(lock: Doubted): void {
+    this.#locks.push(lock);
+    this.#stop ??= this.#onBreak(this.#doubtAll);
+  }
+
+  delete(lock: Doubted): void {
+    this.#locks.delete(lock);
+    if (this.#locks.first) return;
+    this.#timer ??= outsideCallers(() => clock.setTimer(this.#stopIfUnused, linger, 'idle'));
+  }
+
+  readonly #doubtAll = (): void => {
+    for (let lock = this.#locks.first; lock; lock = lock.next)
+      for (const lease of lock.leases) lease.doubt();
+  };
+
+  readonly #stopIfUnused = (): void => {
+    this.#timer = undefined;
+    if (this.#locks.first) return;
+    this.#stop?.();
+    this.#stop = undefined;
+  };
+}
