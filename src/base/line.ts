@@ -8,6 +8,7 @@ export interface Linked<Item> {
 
 export class Line<Item extends Linked<Item>> {
   first: Item | undefined;
+  length = 0;
   #last: Item | undefined;
 
   push(item: Item): void {
@@ -15,6 +16,7 @@ export class Line<Item extends Linked<Item>> {
     if (this.#last) this.#last.next = item;
     else this.first = item;
     this.#last = item;
+    this.length += 1;
   }
 
   shift(): Item | undefined {
@@ -32,5 +34,6 @@ export class Line<Item extends Linked<Item>> {
     if (next) next.previous = previous;
     else this.#last = previous;
     item.previous = item.next = undefined;
+    this.length -= 1;
   }
 }

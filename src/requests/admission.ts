@@ -5,8 +5,9 @@
 
 import { Context } from '../base/context.js';
 import { Line, type Linked } from '../base/line.js';
-import { clock, type Moment, now } from '../base/time/clock.js';
+import { clock, type Moment, now, oneLoopIteration, pause } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
+import { LineLimit } from './line-limit.js';
 
 /** The caller of a request. */
 export interface Caller {
@@ -68,6 +69,8 @@ class Admission {
     attempt: new Line(),
     giveBack: new Line(),
   };
+  readonly #lineLimit = new LineLimit();
+  #turningAway: Promise<never> | undefined;
   /** How many more attempts may pass a background release. */
   #mayPass = 0;
   /** When the last caller in line gives up, at the latest. */
@@ -92,6 +95,7 @@ class Admission {
     const line = this.#lines[kind];
     // Behind a frozen server, nothing else removes the callers that have given up.
     while (line.first?.caller.isWaiting() === false) line.shift()?.reject(withdrawn);
+    if (kind === 'attempt' && !this.#lineLimit.admits(line.length)) return this.#turnAway();
     this.#awaitedUntil = Math.max(this.#awaitedUntil, caller.start + caller.timeout);
     this.#recheckSoon();
     const context = new Context('dlock.Admission');
@@ -111,6 +115,18 @@ class Admission {
 
   get #hasRoom(): boolean {
     return this.#inFlight.length < (this.#store.maxAttemptsInFlight || 1);
+  }
+
+  /**
+   * Fails only after a turn of the event loop, or a caller that retries at once would block the process. The callers of
+   * one turn share the error, since its stack is costly.
+   */
+  #turnAway(): Promise<never> {
+    this.#turningAway ??= pause(oneLoopIteration).then(() => {
+      this.#turningAway = undefined;
+      throw this.#notSent('behind too many others');
+    });
+    return this.#turningAway;
   }
 
   #send<T>(send: () => Promise<T>): Promise<T> {
@@ -168,25 +184,29 @@ class Admission {
   }
 
   #sendNext(): void {
-    for (let kind = this.#nextKind; kind && this.#hasRoom; kind = this.#nextKind) {
-      const line = this.#lines[kind];
-      const entry = line.shift() as Entry;
-      const { caller } = entry;
-      const waited = Math.round(clock.monotonic() - caller.start);
-      if (!caller.isWaiting()) entry.reject(withdrawn);
-      else if (line.first && waited > caller.timeout * shareOfTimeout) {
-        entry.reject(this.#notSentWithin(waited));
-      } else {
-        if (kind === 'giveBack') this.#mayPass = attemptsPerGiveBack;
-        if (kind === 'attempt') this.#mayPass -= 1;
-        entry.send();
-      }
+    for (let kind = this.#nextKind; kind && this.#hasRoom; kind = this.#nextKind)
+      this.#sendFirst(kind);
+  }
+
+  #sendFirst(kind: Kind): void {
+    const line = this.#lines[kind];
+    const entry = line.shift() as Entry;
+    const { caller } = entry;
+    const waited = Math.round(clock.monotonic() - caller.start);
+    if (kind === 'attempt') this.#lineLimit.left(waited / caller.timeout, line.length);
+    if (!caller.isWaiting()) entry.reject(withdrawn);
+    else if (line.first && waited > caller.timeout * shareOfTimeout) {
+      entry.reject(this.#notSent(`within ${waited} ms`));
+    } else {
+      if (kind === 'giveBack') this.#mayPass = attemptsPerGiveBack;
+      if (kind === 'attempt') this.#mayPass -= 1;
+      entry.send();
     }
   }
 
-  #notSentWithin(ms: number): NotSent {
+  #notSent(when: string): NotSent {
     const why = this.#isAnswering ? 'the store is overloaded' : 'earlier requests have failed';
-    return new NotSent(`not sent within ${ms} ms: ${why}`);
+    return new NotSent(`not sent ${when}: ${why}`);
   }
 }
 

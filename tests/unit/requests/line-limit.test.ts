@@ -1,0 +1,75 @@
+/** How many attempts may wait for admission. */
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { tryAcquire } from '../../../src/api/acquire.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { DistantStore, roundTrip } from '../../support/distant-store.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+
+const clock = useFakeClock();
+let store: DistantStore;
+let names: number;
+let served: number;
+let failures: string[];
+beforeEach(() => {
+  store = new DistantStore(new MemoryStore());
+  // The store serves 20,000 attempts a second.
+  store.maxAttemptsInFlight = 200;
+  [names, served, failures] = [0, 0, []];
+});
+
+const attempt = () => tryAcquire(store, `${names++}`, { renew: false });
+
+function call(count: number): void {
+  for (let index = 0; index < count; index++)
+    attempt().then(
+      () => served++,
+      (error) => failures.push(error.cause.message),
+    );
+}
+
+const pending = () => names - served - failures.length;
+
+async function overload(): Promise<void> {
+  while (failures.length === 0) {
+    call(600);
+    await clock.advance(roundTrip);
+  }
+}
+
+test('a single rush is served, and so are the callers behind it', async () => {
+  call(9_000);
+  while (pending() > 10) {
+    await clock.advance(roundTrip);
+    call(1);
+  }
+  assert.deepEqual(failures, []);
+});
+
+test('in a lasting overload, the line becomes short, and the store stays busy', async () => {
+  await overload();
+  const before = served;
+  for (let round = 0; round < 40; round++) {
+    call(250);
+    await clock.advance(roundTrip);
+  }
+  assert.ok(pending() <= 1_200, `${pending()}`);
+  assert.equal(served - before, 40 * 200);
+  assert.equal(failures[0], 'not sent behind too many others: the store is overloaded');
+
+  await clock.advance(100);
+  const failed = failures.length;
+  call(3_000);
+  await clock.advance(200);
+  assert.deepEqual([pending(), failures.length], [0, failed]);
+});
+
+test('an attempt that finds the line full fails only after a turn of the event loop', async () => {
+  await overload();
+  const before = failures.length;
+  call(1);
+  for (let step = 0; step < 100; step++) await undefined;
+  assert.equal(failures.length, before);
+  await clock.advance(1);
+  assert.equal(failures.length, before + 1);
+});
