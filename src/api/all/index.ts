@@ -32,7 +32,7 @@ import { HeldLeases, type Leases } from './leases.js';
  * await importCatalogue(leases.signal);
  * ```
  *
- * The locks are taken one after the other, always in the same order. So if several processes try at the same moment,
+ * Each lock is taken only after the one before it, always in the same order. So if several processes try at the same moment,
  * one of them gets all of its locks, as with a single lock. A name that is given twice counts once.
  *
  * @param names at least one name. A name is any text that is not empty and does not begin with NUL.
@@ -65,8 +65,8 @@ export async function tryAcquireAll(
  * await transfer(leases.signal);
  * ```
  *
- * The locks have a fixed order, whatever the order of `names`. The call takes the first, and then tries the others
- * together. If one is held or its answer stalls, it gives back those that come later, and goes on one lock at a time.
+ * The locks have a fixed order, whatever the order of `names`. Where the store allows it, the call tries several of
+ * them together. If one is held or its answer stalls, it gives back those that come later, and goes on one lock at a time.
  * So callers of this function never deadlock with each other; callers that take one lock while they hold another still
  * can. The locks that are taken first are renewed until all are taken.
  *
@@ -142,19 +142,18 @@ async function acquireInOrder(
     taken.push(lease);
     lease.onLost(() => over.abort(lostMeanwhile(lease)));
   };
+  const tries = new JointTries(store, names, terms);
   const stopListening = signal && onAbort(signal, () => over.abort(signal.reason));
   try {
-    const tries = new JointTries(store, terms);
     for (let name = names[0]; name !== undefined; name = names[taken.length]) {
-      const next = tries.namesToTry(names, taken.length);
-      if (next.length > 1) {
-        await tries.tryAll(next, left(), keep);
+      if (taken.length > 0 && tries.sendFrom(taken.length)) {
+        await tries.read(left(), keep);
         continue;
       }
       const lock = { store, name };
       const rest = { ...terms, wait: left() };
       const lease = await (taken.length === 0
-        ? acquireOrWait(lock, rest)
+        ? acquireOrWait(lock, rest, (first) => tries.sendBehind(first))
         : acquireLaterLock(lock, rest, tries.inDoubt(name)));
       if (!lease) return name;
       keep(lease);
@@ -167,6 +166,7 @@ async function acquireInOrder(
     return new HeldLeases(taken.splice(0));
   } finally {
     stopListening?.();
+    tries.releaseUnread();
     for (const lease of taken) lease.discard();
   }
 }

@@ -1,11 +1,20 @@
-/** Tries several locks together, for a caller of `acquireAll` that already has the locks before them. */
+/**
+ * Tries several locks together, for a caller of `acquireAll` or `tryAcquireAll`.
+ *
+ * If the store can, the tries are chained: it skips each unless the one before has got its lock. They then never take a
+ * lock out of order, and can follow right behind the attempt on the first lock.
+ *
+ * Other tries may take a lock although an earlier one is refused, so two callers can refuse each other. Only a caller
+ * that waits sends them, and only once it has the first lock: callers that want the same locks then wait for that one,
+ * and leave the others alone.
+ */
 import { type Moment, now } from '../../base/time/clock.js';
 import { LockAttempt, publishAbandoned } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import { LocalLock } from '../../lease/local-locks.js';
 import type { ResolvedOptions } from '../../lease/options.js';
-import type { LockStore } from '../../store.js';
-import { mostTogether, takeInOrder } from '../../waiting/in-order.js';
+import type { LockStore, PreviousAttempt } from '../../store.js';
+import { mostTogether, startsTogether, takeInOrder } from '../../waiting/in-order.js';
 import { PendingGrant, stalledAfter } from '../../waiting/pending-grant.js';
 import { wasPausedSince } from '../../waiting/waiter.js';
 import { withDeadline } from './deadline.js';
@@ -15,26 +24,51 @@ type Try = { readonly attempt: LockAttempt; readonly grant: PendingGrant };
 /** The tries of one call. */
 export class JointTries {
   readonly #store: LockStore;
+  readonly #names: readonly string[];
   readonly #options: ResolvedOptions;
   /** The last group of tries, by name. */
   #tries = new Map<string, Try>();
+  /** When that group was sent. Undefined once it has been read. */
+  #sentAt: Moment | undefined;
+  /** Whether the store has skipped a try: the first lock was held at first, or the locks are on different servers. */
+  #wasSkipped = false;
   /** Whether the caller takes its remaining locks one at a time. */
-  #isSerial: boolean;
+  #isSerial = false;
 
-  constructor(store: LockStore, options: ResolvedOptions) {
+  constructor(store: LockStore, names: readonly string[], options: ResolvedOptions) {
     this.#store = store;
+    this.#names = names;
     this.#options = options;
-    // Two callers that try their locks together can both be refused, so only a caller that waits does that.
-    this.#isSerial = options.wait === 0;
+  }
+
+  get #mayChain(): boolean {
+    const store = this.#store;
+    if (this.#wasSkipped || this.#options.limit > 1) return false;
+    return store.dlockChainedAcquire === store.acquire;
+  }
+
+  /** Chains tries behind the attempt on the first lock, if that has just been sent. */
+  sendBehind({ request }: LockAttempt): void {
+    if (!request.isSent || !startsTogether(this.#store) || !this.#mayChain) return;
+    const names = this.#namesFrom(1);
+    if (names.length > 0) this.#send(names, request);
   }
 
   /**
-   * The names from the index `from` on that may be tried together. They end before a lock that this process holds or
-   * waits for, since a try would overtake its callers.
+   * For a caller that has the locks before this index. Tries the next ones, unless `sendBehind` has done so. Returns
+   * false if the caller has to take the next lock alone.
    */
-  namesToTry(names: readonly string[], from: number): string[] {
-    // The first lock is taken alone: callers that want the same locks then wait for it, and leave the others alone.
-    if (this.#isSerial || from === 0) return [];
+  sendFrom(index: number): boolean {
+    if (this.#sentAt !== undefined) return true;
+    if (this.#isSerial || (this.#options.wait === 0 && !this.#mayChain)) return false;
+    const names = this.#namesFrom(index);
+    if (names.length > 1) this.#send(names);
+    return names.length > 1;
+  }
+
+  /** The names end before a lock that this process holds or waits for, since a try would overtake its callers. */
+  #namesFrom(from: number): string[] {
+    const names = this.#names;
     const spare = mostTogether(this.#store, 'severalLocks', this.#options);
     const last = Math.min(names.length, from + spare);
     let end = from;
@@ -42,18 +76,40 @@ export class JointTries {
     return names.slice(from, end);
   }
 
+  #send(names: readonly string[], first?: PreviousAttempt): void {
+    const start = now();
+    this.#sentAt = start;
+    this.#tries = new Map();
+    const isChained = this.#mayChain;
+    let previous = first;
+    for (const name of names) {
+      const tried = this.#try(name, start, previous);
+      this.#tries.set(name, tried);
+      if (isChained) previous = tried.attempt.request;
+    }
+  }
+
+  #try(name: string, start: Moment, before: PreviousAttempt | undefined): Try {
+    // A copy, or each lease would keep the requests of all earlier ones in memory.
+    const previous = before && { name: before.name, token: before.token };
+    const attempt = new LockAttempt({ store: this.#store, name }, this.#options, { previous });
+    const answer = attempt.answer.catch((error) => {
+      // A proxy may reject just the chain, in words that the store does not know. The caller then asks again.
+      const mayBeRejected = previous && now() - start < this.#options.timeout / 2;
+      if (mayBeRejected || wasPausedSince(start, this.#options)) return undefined;
+      throw error;
+    });
+    return { attempt, grant: new PendingGrant(this.#store, answer) };
+  }
+
   /**
    * Passes the leases to `keep`, up to the first refusal. The others are released: a caller that kept them while it
    * waits for an earlier lock could deadlock. After `wait` milliseconds, a stalled answer is no longer awaited.
    */
-  async tryAll(
-    names: readonly string[],
-    wait: number,
-    keep: (lease: HeldLease) => void,
-  ): Promise<void> {
+  async read(wait: number, keep: (lease: HeldLease) => void): Promise<void> {
     const { signal } = this.#options;
-    const start = now();
-    this.#tries = new Map(names.map((name) => [name, this.#try(name, start)]));
+    const start = this.#sentAt as Moment;
+    this.#sentAt = undefined;
     const grants = [...this.#tries.values()].map(({ grant }) => grant);
     let kept = 0;
     const take = (lease: HeldLease) => {
@@ -63,27 +119,26 @@ export class JointTries {
     };
     try {
       const read = (end: Promise<void>) => takeInOrder(this.#store, grants, take, end);
-      this.#isSerial =
-        (await withDeadline(Math.max(wait, stalledAfter), signal, read)) !== 'granted';
+      const outcome = await withDeadline(Math.max(wait, stalledAfter), signal, read);
+      if (outcome === 'skipped') this.#wasSkipped = true;
+      else this.#isSerial = outcome !== 'granted';
     } catch (error) {
+      const names = [...this.#tries.keys()];
       const name = (names[kept] ?? names.at(-1)) as string;
       publishAbandoned(name, this.#options, start, signal?.aborted ? 'abort' : 'store-error');
       throw error;
     }
   }
 
+  /** For a call that ends without its first lock. */
+  releaseUnread(): void {
+    if (this.#sentAt === undefined) return;
+    for (const { grant } of this.#tries.values()) grant.release();
+  }
+
   /** The try of that lock, if it was given up and may still hold the lock. */
   inDoubt(name: string): LockAttempt | undefined {
     const { attempt, grant } = this.#tries.get(name) ?? {};
     return grant?.mayHoldLock ? attempt : undefined;
-  }
-
-  #try(name: string, start: Moment): Try {
-    const attempt = new LockAttempt({ store: this.#store, name }, this.#options);
-    const answer = attempt.answer.catch((error) => {
-      if (wasPausedSince(start, this.#options)) return undefined;
-      throw error;
-    });
-    return { attempt, grant: new PendingGrant(this.#store, answer) };
   }
 }

@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
+import { getDefaultHighWaterMark } from 'node:stream';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { openStore } from 'dlock-js/open';
+import { RedisStore } from 'dlock-js/redis';
+import { createClient } from 'redis';
 import { thief } from '../../../../src/testing/fixture.js';
 import { startRedis } from '../../../support/servers.js';
 
@@ -25,4 +28,33 @@ test('the client of openStore writes all attempts that may be in flight at once,
   await Promise.all(attempts);
   assert.ok(early > before);
   assert.equal(written(), early);
+});
+
+test('on a default client, a renewal and a command of the application overtake most waiting attempts', async (t) => {
+  await using server = await startRedis();
+  const client = await createClient({ url: server.url })
+    .on('error', () => {})
+    .connect();
+  t.after(() => client.destroy());
+  const store = new RedisStore(client);
+  await store.acquire('held', thief, 60_000);
+  // A process that is never idle. Each attempt has about a thirtieth of the bytes that the client writes in a turn.
+  const padding = 'x'.repeat(getDefaultHighWaterMark(false) / 64);
+  let isBusy = true;
+  void (async () => {
+    while (isBusy) await nextTurn();
+  })();
+  const attempts = Array.from({ length: 1_000 }, (_, index) =>
+    store.acquire(`${padding}${index}`, thief, 60_000),
+  );
+  const [isExtended, keys] = await Promise.all([
+    store.extend('held', thief, 60_000),
+    nextTurn().then(() => client.dbSize()),
+  ]);
+  const answers = await Promise.all(attempts).finally(() => {
+    isBusy = false;
+  });
+  assert.equal(isExtended, true);
+  assert.ok(keys < 200, `${keys} keys`);
+  assert.ok(answers.every(({ granted }) => granted));
 });

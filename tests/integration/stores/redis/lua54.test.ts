@@ -58,3 +58,11 @@ test('Lua 5.4: several leases are extended and released in one script', async ()
   const released = await Promise.all(names.map((name) => store.release(name, 'a')));
   assert.deepEqual([...extended, ...released], Array(6).fill(true));
 });
+
+test('Lua 5.4: several callers of a shared lock are granted it in one script', async () => {
+  const last = (Date.now() + 60_000) * 1_000;
+  await client.set('\0dlock:together', `${last}`);
+  const answers = [...'abcd'].map((token) => store.acquireShared('together', token, 1e8, 3));
+  const fences = (await Promise.all(answers)).map((answer) => answer.granted && answer.fence);
+  assert.deepEqual(fences, [last + 1, last + 2, last + 3, false]);
+});

@@ -1,12 +1,26 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Batcher } from '../../../../src/stores/redis/batcher.js';
+import { extensionBatch, sharingBatch } from '../../../../src/stores/redis/batches.js';
+import { type Batch, Outbox } from '../../../../src/stores/redis/outbox.js';
+import type { ScriptSender } from '../../../../src/stores/redis/sender.js';
+
+const replying = (reply: () => Promise<unknown>) => ({ send: reply }) as unknown as ScriptSender;
+
+/** What two requests get, or the messages of their errors. Sent alone, they would get `answersAlone`. */
+function outcomes(batch: Batch, answersAlone: unknown[], isRelease = false): Promise<unknown[]> {
+  const outbox = new Outbox();
+  const sent = answersAlone.map((answer, index) => {
+    const words = { token: `${index}`, keys: [`${index}`], args: [] };
+    const sendAlone = async () => answer;
+    return outbox.send({ lane: 'extension', ...words, sendAlone, batch, isRelease });
+  });
+  return Promise.all(sent.map((answer) => answer.catch((error) => error.message)));
+}
+
+const alone = ['sent alone', 'sent alone'];
 
 /** The answers to two requests whose batch gets this reply. */
-function answersTo(reply: unknown): Promise<unknown[]> {
-  const batcher = new Batcher(async () => reply, 2);
-  return Promise.all(['a', 'b'].map((key) => batcher.send([key], [], async () => 'sent alone')));
-}
+const answersTo = (reply: unknown) => outcomes(extensionBatch(replying(async () => reply)), alone);
 
 test('a request that the batch has not carried out is sent alone', async () => {
   assert.deepEqual(await answersTo([0, 1]), ['sent alone', 1]);
@@ -26,12 +40,9 @@ test('a value that merely converts to 1 does not confirm a request', async () =>
 });
 
 /** What two releases get, whose batch fails with this error reply, and which get a no and a yes when sent alone. */
-async function outcomesAfter(message: string, isRelease = true): Promise<unknown[]> {
-  const batcher = new Batcher(() => Promise.reject(new Error(message)), 2);
-  const sent = [0, 1].map((answer) =>
-    batcher.send([`${answer}`], [], async () => answer, isRelease),
-  );
-  return Promise.all(sent.map((answer) => answer.catch((error) => error.message)));
+function outcomesAfter(message: string, isRelease = true): Promise<unknown[]> {
+  const sender = replying(() => Promise.reject(new Error(message)));
+  return outcomes(extensionBatch(sender), [0, 1], isRelease);
 }
 
 test('a no does not count if a proxy may have passed the batch on before its error', async () => {
@@ -53,4 +64,12 @@ test('a no counts if the batch was certainly refused', async () => {
   ]) {
     assert.deepEqual(await outcomesAfter(message), [0, 1], message);
   }
+});
+
+test('attempts fail with their batch, so that the core knows that it may still take the lock', async () => {
+  const sender = replying(() => Promise.reject(new Error('ERR unknown')));
+  assert.deepEqual(
+    await outcomes(sharingBatch(sender, [], []), alone),
+    Array(2).fill('ERR unknown'),
+  );
 });

@@ -1,0 +1,141 @@
+/** On a store that chains attempts, `acquireAll` and `tryAcquireAll` send them all at once. */
+import assert from 'node:assert/strict';
+import { beforeEach, describe, test } from 'node:test';
+import { acquire, tryAcquire } from '../../../src/api/acquire.js';
+import { acquireAll, tryAcquireAll } from '../../../src/api/all/index.js';
+import { settled } from '../../../src/api/settled.js';
+import { subscribe } from '../../../src/base/events.js';
+import { pause } from '../../../src/base/time/clock.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { thief } from '../../../src/testing/fixture.js';
+import { answeredAfter, PipeliningStore, roundTrip } from '../../support/distant-store.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+import { cut, never } from '../../support/scripted-store.js';
+
+const clock = useFakeClock();
+let memory: MemoryStore;
+let store: PipeliningStore;
+beforeEach(() => {
+  memory = new MemoryStore();
+  store = new PipeliningStore(memory);
+  // The attempts of one moment reach the server in order, and each ends before the next begins.
+  for (const [index, name] of names.entries())
+    store.fates[name] = (send) => pause(index / 1_000).then(send);
+});
+
+const names = [...'abcde'];
+
+/** Those of `names` that somebody holds once the store has settled. */
+async function held(): Promise<string> {
+  assert.equal(await clock.passing(settled(store, { wait: 60_000 })), true);
+  let taken = '';
+  for (const name of names) {
+    if ((await memory.acquire(name, 'a'.repeat(32), 1)).granted === false) taken += name;
+  }
+  return taken;
+}
+
+for (const take of [acquireAll, tryAcquireAll]) {
+  describe(take.name, () => {
+    test('takes free locks in one round trip', async () => {
+      assert.ok((await clock.passing(take(store, names)))?.held);
+      assert.deepEqual(store.rounds, [5]);
+    });
+
+    test('sends further groups if the admission has no room for all', async () => {
+      store.maxAttemptsInFlight = 4;
+      assert.ok((await clock.passing(take(store, names)))?.held);
+      assert.deepEqual(store.rounds, [3, 2]);
+    });
+
+    test('takes the first lock alone while the server is known to be away', async () => {
+      store.dlockMostTogether.startsTogether = false;
+      assert.ok((await clock.passing(take(store, names)))?.held);
+      assert.deepEqual(store.rounds, [1, 4]);
+    });
+
+    test('gets its locks if the store cannot see a previous one', async () => {
+      store.unseen.add('b');
+      assert.ok((await clock.passing(take(store, names)))?.held);
+      assert.deepEqual(store.rounds, take === acquireAll ? [5, 3] : [5, 1, 1, 1]);
+    });
+
+    test('gets its locks if the server rejects a chained attempt and its repetition', async () => {
+      store.fates[1] = store.fates[5] = () => Promise.reject(cut);
+      assert.ok((await clock.passing(take(store, names)))?.held);
+    });
+
+    test('fails after one timeout if the store falls silent behind the first lock', async () => {
+      for (const name of 'bcde') store.fates[name] = () => never;
+      const start = clock.monotonic();
+      await assert.rejects(clock.passing(take(store, names)), { name: 'StoreError', lock: 'b' });
+      assert.ok(clock.monotonic() - start < store.timeout + 300);
+    });
+
+    test('releases the later locks before it has settled, if the first answer is lost', async () => {
+      store.fates.a = (send) => send().then(() => Promise.reject(cut));
+      const failure = clock.passing(take(store, names));
+      await assert.rejects(failure, { name: 'StoreError', lock: 'a' });
+      await clock.advance(roundTrip);
+      assert.equal((await memory.acquire('e', thief, 1)).granted, true);
+      assert.equal(await held(), '');
+    });
+
+    test('does not take its own late grants for another holder', async () => {
+      store.fates[0] = answeredAfter(1_000);
+      assert.ok((await clock.passing(take(store, names)))?.held);
+    });
+  });
+}
+
+test('a refused try takes no later lock, and publishes no refusal for it', async (t) => {
+  const events: string[] = [];
+  for (const kind of ['granted', 'refused'] as const)
+    t.after(subscribe(kind, ({ name }) => events.push(`${kind} ${name}`)));
+  await memory.acquire('b', thief, 60_000);
+  assert.equal(await clock.passing(tryAcquireAll(store, names)), null);
+  assert.deepEqual(new Set(events), new Set(['granted a', 'refused b']));
+  assert.equal(await held(), 'b');
+});
+
+test('of two tries whose attempts cross, one gets all of its locks', async () => {
+  const other = new PipeliningStore(memory);
+  store.fates.d = (send) => pause(3).then(send);
+  other.fates.c = (send) => pause(1).then(send);
+  other.fates.d = (send) => pause(2).then(send);
+  const tries = [tryAcquireAll(store, [...'acd']), tryAcquireAll(other, [...'bcd'])];
+  const [one, two] = await clock.passing(Promise.all(tries));
+  assert.ok(one && !two);
+});
+
+test('a skipped attempt refuses no other caller of its lock', async () => {
+  Object.assign(store, { sharesRefusals: true });
+  await memory.acquire('a', thief, 60_000);
+  store.fates[0] = () => pause(roundTrip).then(() => ({ granted: false }));
+  const calls = [tryAcquire(store, 'b'), tryAcquire(store, 'b'), tryAcquireAll(store, [...'ab'])];
+  const [, second] = await clock.passing(Promise.all(calls));
+  assert.ok(second);
+});
+
+test('a caller that waits for its first lock holds no other meanwhile, and then tries them together', async () => {
+  await memory.acquire('a', thief, 1_000);
+  const waiting = acquireAll(store, names);
+  await clock.advance(500);
+  assert.equal((await memory.acquire('b', thief, 1)).granted, true);
+  assert.ok((await clock.passing(waiting)).held);
+  assert.equal(store.rounds.at(-1), 4);
+});
+
+test('a caller behind another one in the local queue sends no tries', async () => {
+  await memory.acquire('a', thief, 60_000);
+  const calls = [acquire(store, 'a', { wait: 50 }), acquireAll(store, names, { wait: 50 })];
+  await clock.passing(Promise.allSettled(calls));
+  assert.deepEqual(new Set(store.attempts), new Set('a'));
+});
+
+test('a subclass that replaces acquire gets no chained attempts, since it may drop the link', async () => {
+  const { acquire } = store;
+  store.acquire = (name, token, ttl) => acquire.call(store, name, token, ttl);
+  await clock.passing(tryAcquireAll(store, names));
+  assert.deepEqual(store.rounds, [1, 1, 1, 1, 1]);
+});
