@@ -41,7 +41,7 @@ export class KnownHolders {
     const until = process.monotonic() - ms + ttl;
     if (typeof answer === 'object') {
       if (answer.granted) this.#grants.set(token, { process, name, limit, until });
-      else {
+      else if (!answer.dlockIsSkipped) {
         this.#noteHeld(process, name);
         this.#refusals.push({ process, name, limit, sent: process.monotonic() - ms });
       }

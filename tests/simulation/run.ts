@@ -96,9 +96,17 @@ class Run {
 
   async play(): Promise<ReadonlySet<string>> {
     let time = 0;
+    let tick: Step[] = [];
     for (const step of this.#script.steps) {
       time += step.after;
-      this.#world.at(time, () => this.#perform(step));
+      if (step.isInSameTick) tick.push(step);
+      else {
+        const steps = [step];
+        tick = steps;
+        this.#world.at(time, () => {
+          for (const each of steps) this.#perform(each);
+        });
+      }
     }
     this.#world.at(time, () => this.#heal());
     for (let steps = 0; this.#world.busy; steps++) {
@@ -134,6 +142,7 @@ class Run {
       throws: traits.throws ?? false,
       maxAttemptsInFlight: traits.maxAttemptsInFlight,
       sharesRefusals: traits.sharesRefusals ?? false,
+      pipelines: traits.pipelines === true && !this.#servers.isQuorum,
     });
     if (this.#isOver) connection.heal();
     const fail = (error: unknown) => this.fail(error);

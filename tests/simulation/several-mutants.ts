@@ -33,6 +33,12 @@ export const severalMutants: readonly Mutant[] = [
     replacement: '',
   },
   {
+    name: 'a skipped try counts as a refusal for other callers',
+    file: 'requests/request.ts',
+    text: 'sharesRefusals || this.previous)',
+    replacement: 'sharesRefusals)',
+  },
+  {
     name: 'acquireAll keeps its abort listener',
     file: 'api/all/index.ts',
     text: '    stopListening?.();\n',

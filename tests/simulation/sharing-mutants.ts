@@ -111,6 +111,12 @@ export const sharingMutants: readonly Mutant[] = [
     replacement: 'callers.unshift(next);',
   },
   {
+    name: 'a process keeps asking with bursts, and takes no place in the queue after a refusal',
+    file: 'waiting/bursts.ts',
+    text: 'options.limit > 1 && this.#isUnbroken && startsTogether',
+    replacement: 'options.limit > 1 && startsTogether',
+  },
+  {
     name: 'a burst includes writers',
     file: 'waiting/bursts.ts',
     text: 'next?.options.limit === limit;',
