@@ -41,6 +41,7 @@ export const measure: Measure = {
     const columns = [
       'capacity, a second',
       'attempts a second',
+      'served a second',
       'fail as overloaded',
       'fail otherwise',
       'leases lost',
@@ -53,10 +54,11 @@ export const measure: Measure = {
 
 async function cellsOf(bench: Bench, contestant: Contestant): Promise<string[]> {
   const { result } = await askFromAfar(bench, contestant, 10, 'overload', exceedCapacity);
-  const { capacity, calls, overloaded, lost, recovery, memory } = result;
+  const { capacity, calls, served, overloaded, lost, recovery, memory } = result;
   return [
     number(capacity),
     number(calls / (duration / 1_000)),
+    number(served / (duration / 1_000)),
     percent(overloaded, calls),
     percent(result.failed - overloaded, calls),
     `${lost}`,
@@ -71,6 +73,7 @@ async function exceedCapacity(session: Session, name: string) {
   const capacity = await capacityOf(cycle);
   const load = await callAtRate(2 * capacity, duration, cycle);
   const end = performance.now();
+  const { served } = load.counts;
   let isServed = false;
   while (!isServed)
     isServed = await cycle().then(
@@ -80,5 +83,5 @@ async function exceedCapacity(session: Session, name: string) {
   const recovery = performance.now() - end;
   await load.ended;
   const memory = process.resourceUsage().maxRSS * 1_024;
-  return { ...load.counts, capacity, lost: leases.lost, recovery, memory };
+  return { ...load.counts, served, capacity, lost: leases.lost, recovery, memory };
 }

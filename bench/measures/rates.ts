@@ -68,7 +68,11 @@ export async function capacityOf(call: () => Promise<void>): Promise<number> {
  * does.
  */
 export async function callAtRate(perSecond: number, duration: number, call: () => Promise<void>) {
-  const counts = { calls: 0, failed: 0, overloaded: 0 };
+  const counts = { calls: 0, served: 0, failed: 0, overloaded: 0 };
+  const countFailure = (error: Error) => {
+    counts.failed += 1;
+    if (/overloaded/.test(error.message)) counts.overloaded += 1;
+  };
   const pending = new Set<Promise<unknown>>();
   const start = performance.now();
   for (let due = 0, last = start; last < start + duration; await sleep(1)) {
@@ -77,10 +81,7 @@ export async function callAtRate(perSecond: number, duration: number, call: () =
     last = present;
     for (; counts.calls < due; counts.calls++) {
       const ended: Promise<unknown> = call()
-        .catch((error) => {
-          counts.failed += 1;
-          if (/overloaded/.test(error.message)) counts.overloaded += 1;
-        })
+        .then(() => counts.served++, countFailure)
         .then(() => pending.delete(ended));
       pending.add(ended);
     }
