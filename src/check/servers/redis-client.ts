@@ -54,7 +54,7 @@ function readNodeRedis({ client: given, prefix }: Server, timeout: number): Clie
         [
           !options,
           'settings-unread',
-          'The check cannot see the options of a sentinel or a pool of node-redis. Compare them with docs/stores/redis-clients.md in dlock-js, above all highWaterMark.',
+          'The check cannot see the options of a sentinel or a pool of node-redis. Compare them with docs/stores/redis-clients.md in dlock-js.',
         ],
         [
           options?.socket?.reconnectStrategy === false,
@@ -64,7 +64,7 @@ function readNodeRedis({ client: given, prefix }: Server, timeout: number): Clie
         [
           options && !(options.socket?.highWaterMark >= 2 ** 20),
           'client-setting',
-          'node-redis writes little in each turn of the event loop, so a busy process can lose its leases. Create the client with socket: { highWaterMark: 2 ** 20 }.',
+          'node-redis writes little in each turn of the event loop, so a busy process serves fewer attempts, and a flood of its own commands can delay renewals. If the process sends thousands of commands a second, create the client with socket: { highWaterMark: 2 ** 20 }.',
         ],
       ),
       ...listenerFindings(client),
