@@ -124,7 +124,7 @@ class Admission {
   #turnAway(): Promise<never> {
     this.#turningAway ??= pause(oneLoopIteration).then(() => {
       this.#turningAway = undefined;
-      throw this.#notSent('behind too many others');
+      throw this.#notSent('while too many others are waiting');
     });
     return this.#turningAway;
   }
@@ -193,7 +193,7 @@ class Admission {
     const entry = line.shift() as Entry;
     const { caller } = entry;
     const waited = Math.round(clock.monotonic() - caller.start);
-    if (kind === 'attempt') this.#lineLimit.left(waited / caller.timeout, line.length);
+    if (kind === 'attempt') this.#lineLimit.left(line.length);
     if (!caller.isWaiting()) entry.reject(withdrawn);
     else if (line.first && waited > caller.timeout * shareOfTimeout) {
       entry.reject(this.#notSent(`within ${waited} ms`));

@@ -36,10 +36,10 @@ export interface TrackedLease {
   readonly lease: Lease;
   /** How many may hold the lock at once. 1: the lock is exclusive. */
   readonly limit: number;
-  /** The signal of the lease; undefined if the program does not use it, or has forgotten the lease. */
+  /** The signal of the lease; undefined if the program does not use it. */
   signal: AbortSignal | undefined;
   /** What the program has done with the lease; `open` until it does anything. */
-  status: 'open' | 'released' | 'handed over' | 'forgotten';
+  status: 'open' | 'released' | 'handed over';
   /** When the program got the lease, in true time. */
   readonly grantedAt: number;
   /** For how long the lock may stay blocked after the release, in milliseconds. */

@@ -8,11 +8,12 @@
  * that waits sends them, and only once it has the first lock: callers that want the same locks then wait for that one,
  * and leave the others alone.
  */
-import { type Moment, now } from '../../base/time/clock.js';
+import { clock, type Moment, now } from '../../base/time/clock.js';
 import { LockAttempt, publishAbandoned } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import { LocalLock } from '../../lease/local-locks.js';
 import type { ResolvedOptions } from '../../lease/options.js';
+import type { LockRequest } from '../../requests/request.js';
 import type { LockStore, PreviousAttempt } from '../../store.js';
 import { mostTogether, startsTogether, takeInOrder } from '../../waiting/in-order.js';
 import { PendingGrant, stalledAfter } from '../../waiting/pending-grant.js';
@@ -20,6 +21,13 @@ import { wasPausedSince } from '../../waiting/waiter.js';
 import { withDeadline } from './deadline.js';
 
 type Try = { readonly attempt: LockAttempt; readonly grant: PendingGrant };
+
+/**
+ * A proxy may keep the locks on different servers, or reject a script for two of them. So after a chain has broken behind
+ * a grant, a store gets no chained tries for this many milliseconds.
+ */
+const chainPause = 10_000;
+const chainBrokeAt = new WeakMap<LockStore, number>();
 
 /** The tries of one call. */
 export class JointTries {
@@ -30,8 +38,8 @@ export class JointTries {
   #tries = new Map<string, Try>();
   /** When that group was sent. Undefined once it has been read. */
   #sentAt: Moment | undefined;
-  /** Whether the store has skipped a try: the first lock was held at first, or the locks are on different servers. */
-  #wasSkipped = false;
+  /** The attempt on the first lock, if tries are chained behind it. */
+  #first: LockRequest | undefined;
   /** Whether the caller takes its remaining locks one at a time. */
   #isSerial = false;
 
@@ -43,15 +51,17 @@ export class JointTries {
 
   get #mayChain(): boolean {
     const store = this.#store;
-    if (this.#wasSkipped || this.#options.limit > 1) return false;
-    return store.dlockChainedAcquire === store.acquire;
+    if (this.#options.limit > 1 || store.dlockChainedAcquire !== store.acquire) return false;
+    return clock.monotonic() - (chainBrokeAt.get(store) ?? -Infinity) > chainPause;
   }
 
   /** Chains tries behind the attempt on the first lock, if that has just been sent. */
   sendBehind({ request }: LockAttempt): void {
     if (!request.isSent || !startsTogether(this.#store) || !this.#mayChain) return;
     const names = this.#namesFrom(1);
-    if (names.length > 0) this.#send(names, request);
+    if (names.length === 0) return;
+    this.#first = request;
+    this.#send(names, request);
   }
 
   /**
@@ -92,10 +102,14 @@ export class JointTries {
   #try(name: string, start: Moment, before: PreviousAttempt | undefined): Try {
     // A copy, or each lease would keep the requests of all earlier ones in memory.
     const previous = before && { name: before.name, token: before.token };
-    const attempt = new LockAttempt({ store: this.#store, name }, this.#options, { previous });
+    const { signal, timeout } = this.#options;
+    // After an abort, only an attempt that knows of it counts as a suspect.
+    const how = previous && { previous, signal };
+    const attempt = new LockAttempt({ store: this.#store, name }, this.#options, how);
     const answer = attempt.answer.catch((error) => {
       // A proxy may reject just the chain, in words that the store does not know. The caller then asks again.
-      const mayBeRejected = previous && now() - start < this.#options.timeout / 2;
+      const mayBeRejected = previous && !signal?.aborted && now() - start < timeout / 2;
+      if (mayBeRejected) chainBrokeAt.set(this.#store, clock.monotonic());
       if (mayBeRejected || wasPausedSince(start, this.#options)) return undefined;
       throw error;
     });
@@ -120,8 +134,9 @@ export class JointTries {
     try {
       const read = (end: Promise<void>) => takeInOrder(this.#store, grants, take, end);
       const outcome = await withDeadline(Math.max(wait, stalledAfter), signal, read);
-      if (outcome === 'skipped') this.#wasSkipped = true;
-      else this.#isSerial = outcome !== 'granted';
+      if (outcome !== 'skipped') this.#isSerial = outcome !== 'granted';
+      else if (kept > 0 || this.#first?.phase === 'granted')
+        chainBrokeAt.set(this.#store, clock.monotonic());
     } catch (error) {
       const names = [...this.#tries.keys()];
       const name = (names[kept] ?? names.at(-1)) as string;

@@ -40,12 +40,7 @@ const systemClock: Clock = {
     if (kind === 'idle') (timer as Partial<NodeJS.Timeout>).unref?.();
     return timer;
   },
-  clearTimer(timer) {
-    // When the last referenced timer of a duration is cleared, Node.js deletes its list for that duration, and builds a
-    // new one for the next request. That takes a tenth of the processor time of a free lock.
-    (timer as Partial<NodeJS.Timeout> | undefined)?.unref?.();
-    clearTimeout(timer as NodeJS.Timeout);
-  },
+  clearTimer: (timer) => clearTimeout(timer as NodeJS.Timeout),
 };
 
 /** The clock in use. */

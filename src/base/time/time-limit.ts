@@ -19,6 +19,9 @@ export class TimeLimit {
   }
 
   end(): void {
+    // With the last referenced timer of a duration, Node.js would delete its list for that duration. The next request
+    // would build a new one, which makes a free lock some percent slower.
+    (this.#timer as Partial<NodeJS.Timeout> | undefined)?.unref?.();
     clock.clearTimer(this.#timer);
   }
 }

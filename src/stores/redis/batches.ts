@@ -1,4 +1,5 @@
 /** Sends the requests of several callers as one script, and passes its outcome on to each. */
+import { outsideCallers } from '../../base/context.js';
 import type { Batch, Caller } from './outbox.js';
 import { batchReleaseScript, batchShareScript, extendScript, type Script } from './scripts.js';
 import { isAboutKeys, isErrorReply, isTemporary, type ScriptSender } from './sender.js';
@@ -11,7 +12,7 @@ export function releaseBatch(sender: ScriptSender): Batch {
   return {
     key: '',
     send(callers) {
-      const keyLength = Buffer.byteLength(`${callers[0]?.request.keys[0]}`);
+      const keyLength = Buffer.byteLength(`${callers[0].request.keys[0]}`);
       return sendForSeveralLocks(sender, batchReleaseScript, callers, `${keyLength}`);
     },
   };
@@ -29,7 +30,8 @@ export function sharingBatch(sender: ScriptSender, keys: string[], terms: string
     async send(callers) {
       try {
         const tokens = callers.map(({ request }) => request.token);
-        const reply = await sender.send(batchShareScript, keys, [...terms, ...tokens]);
+        const send = () => sender.send(batchShareScript, keys, [...terms, ...tokens]);
+        const reply = await callers[0].runInAsyncScope(send);
         const answers = answersIn(reply, callers);
         for (const [index, caller] of callers.entries())
           caller.resolve(answers?.[index] ?? caller.sendAlone());
@@ -58,8 +60,8 @@ async function sendForSeveralLocks(
       keys.push(...request.keys);
       args.push(...request.args);
     }
-    // A batch that fails is not retried as a batch.
-    sent = sender.send(script, keys, [...args, ...lastArgs], 0);
+    // The batch runs in the async context of none of its callers. If it fails, it is not retried as a batch.
+    sent = outsideCallers(() => sender.send(script, keys, [...args, ...lastArgs], 0));
     const answers = answersIn(await sent, callers);
     for (const [index, caller] of callers.entries()) {
       const answer = answers?.[index];

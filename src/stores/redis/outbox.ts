@@ -2,8 +2,8 @@
  * Decides when the requests of a store go to its client, and which of them share a script. Calling a script costs the
  * client and the server more than most of its work.
  *
- * A request that can share a script waits for the end of the tick. While the client is behind with its writes, releases
- * and attempts wait longer, so that renewals can overtake them.
+ * A request that can share a script waits for the end of the tick. While the client is behind with its writes, attempts
+ * wait longer, so that renewals and releases can overtake them.
  */
 import { Context, outsideCallers } from '../../base/context.js';
 import { Line, type Linked } from '../../base/line.js';
@@ -20,7 +20,7 @@ const lanes = ['extension', 'release', 'attempt'] as const;
 export interface Request {
   readonly lane: (typeof lanes)[number];
   readonly token: string;
-  /** What the request adds to a script. */
+  /** What the request adds to a script that it shares. */
   readonly keys: string[];
   readonly args: string[];
   sendAlone(): Promise<unknown>;
@@ -34,7 +34,7 @@ export interface Batch {
   /** Requests of one lane share a script only if this is equal. */
   readonly key: string;
   /** Sends the script, and passes its outcome on to the callers. Never rejects. */
-  send(callers: readonly Caller[]): Promise<void>;
+  send(callers: Callers): Promise<void>;
 }
 
 /** The caller of a request, with its async context, by which a Proxy around the client may choose a tenant's database. */
@@ -55,6 +55,8 @@ export class Caller extends Context {
     return await this.runInAsyncScope(this.request.sendAlone);
   }
 }
+
+export type Callers = readonly [Caller, ...Caller[]];
 
 /** The requests of one script. */
 interface Parcel extends Linked<Parcel> {
@@ -79,15 +81,18 @@ export class Outbox {
   /** @param backlog undefined if the client writes all that it gets at once. */
   constructor(backlog?: WriteBacklog) {
     this.#backlog = backlog;
+    if (backlog) backlog.onAnswer = () => this.#parcels > 0 && this.#flushSoon();
   }
 
   /** Resolves to the reply. May throw if the client does. */
   send(request: Request): Promise<unknown> {
-    if (request.batch || this.#parcels > 0 || this.#backlog?.isFull)
-      return new Promise((resolve, reject) => this.#add(new Caller(request, resolve, reject)));
-    const reply = request.sendAlone();
-    this.#backlog?.add(bytesOf(request) + bytesOfCommand, reply, this.#onAnswer);
-    return reply;
+    if (!request.batch && this.#parcels === 0 && !this.#mustWait(request.lane))
+      return request.sendAlone();
+    return new Promise((resolve, reject) => this.#add(new Caller(request, resolve, reject)));
+  }
+
+  #mustWait(lane: Request['lane']): boolean {
+    return lane === 'attempt' && this.#backlog?.isFull === true;
   }
 
   #add(caller: Caller): void {
@@ -111,10 +116,6 @@ export class Outbox {
     this.#flushSoon();
   }
 
-  readonly #onAnswer = (): void => {
-    if (this.#parcels > 0) this.#flushSoon();
-  };
-
   #flushSoon(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -124,24 +125,19 @@ export class Outbox {
     });
   }
 
-  /** @param least how many releases or attempts leave even if the client is behind. */
-  #flush(least = 0): void {
+  #flush(): void {
     for (const name of lanes) {
       const lane = this.#lanes[name];
-      while (lane.first && (name === 'extension' || least-- > 0 || !this.#backlog?.isFull))
-        this.#sendFirst(lane);
+      while (lane.first && !this.#mustWait(name)) this.#sendFirst(lane);
     }
-    if (this.#parcels > 0) this.#flushLater();
+    if (this.#parcels > 0) this.#flushInNextTurn();
   }
 
-  /**
-   * The client may catch up long before the answers arrive. One script also leaves if it has not: the whole backlog may
-   * belong to a node of a cluster that hangs, and the answer of another node clears it.
-   */
-  #flushLater(): void {
+  #flushInNextTurn(): void {
     const flush = () => {
       this.#timer = undefined;
-      this.#flush(1);
+      this.#backlog?.allowMore();
+      this.#flush();
     };
     this.#timer ??= outsideCallers(() => clock.setTimer(flush, oneLoopIteration, 'idle'));
   }
@@ -152,27 +148,9 @@ export class Outbox {
     this.#parcels -= 1;
     const { batch, callers } = parcel;
     const [first] = callers;
-    let bytes = bytesOfCommand;
-    for (const { request } of callers) {
-      if (request.lane === 'attempt') this.#asking.delete(request.token);
-      bytes += bytesOf(request);
-    }
-    // A batch belongs to several callers, so it runs in the context of none of them.
-    const answered =
-      batch && callers.length > 1
-        ? outsideCallers(() => batch.send(callers))
-        : first.sendAlone().then(first.resolve, first.reject);
-    this.#backlog?.add(bytes, answered, this.#onAnswer);
+    if (first.request.lane === 'attempt')
+      for (const { request } of callers) this.#asking.delete(request.token);
+    if (batch && callers.length > 1) void batch.send(callers);
+    else first.sendAlone().then(first.resolve, first.reject);
   }
-}
-
-/** `EVALSHA`, the digest and the number of keys. */
-const bytesOfCommand = 71;
-
-/** The protocol adds about seven bytes to each word. */
-function bytesOf({ keys, args }: Request): number {
-  let bytes = 0;
-  for (const key of keys) bytes += key.length + 7;
-  for (const arg of args) bytes += arg.length + 7;
-  return bytes;
 }

@@ -201,7 +201,10 @@ describe('the client', { concurrency: 4 }, () => {
     await pool.connect();
     await using _pool = { [Symbol.asyncDispose]: async () => pool.destroy() };
     const expected = { 'one-connection': /dlock --check/, polling: /not woken/ };
-    await assertFinds(new RedisStore(pool), { ...expected, 'settings-unread': /cannot see the options/ });
+    await assertFinds(new RedisStore(pool), {
+      ...expected,
+      'settings-unread': /cannot see the options/,
+    });
     const store = new RedisStore((command, args) => pool.sendCommand([command, ...args]));
     await assertFinds(store, expected);
   });

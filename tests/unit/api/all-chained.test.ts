@@ -18,9 +18,6 @@ let store: PipeliningStore;
 beforeEach(() => {
   memory = new MemoryStore();
   store = new PipeliningStore(memory);
-  // The attempts of one moment reach the server in order, and each ends before the next begins.
-  for (const [index, name] of names.entries())
-    store.fates[name] = (send) => pause(index / 1_000).then(send);
 });
 
 const names = [...'abcde'];
@@ -58,6 +55,35 @@ for (const take of [acquireAll, tryAcquireAll]) {
       store.unseen.add('b');
       assert.ok((await clock.passing(take(store, names)))?.held);
       assert.deepEqual(store.rounds, take === acquireAll ? [5, 3] : [5, 1, 1, 1]);
+    });
+
+    test('chains no tries for ten seconds after that', async () => {
+      store.unseen.add('a');
+      const roundsOfCall = async () => {
+        store.rounds.length = 0;
+        await clock.passing(take(store, [...'ab']).then((leases) => leases?.release()));
+        return [...store.rounds];
+      };
+      assert.deepEqual(
+        [await roundsOfCall(), await roundsOfCall()],
+        [
+          [2, 1],
+          [1, 1],
+        ],
+      );
+      await clock.advance(10_000);
+      assert.deepEqual(await roundsOfCall(), [2, 1]);
+    });
+
+    test('ends with one event after an abort, and does not keep out the next try', async (t) => {
+      const abandoned: string[] = [];
+      t.after(subscribe('abandoned', ({ name }) => abandoned.push(name)));
+      const controller = new AbortController();
+      const call = take(store, names, { signal: controller.signal });
+      controller.abort('enough');
+      assert.equal(await call.catch((reason) => reason), 'enough');
+      assert.ok(await clock.passing(tryAcquire(store, 'b')));
+      assert.deepEqual(abandoned, ['a']);
     });
 
     test('gets its locks if the server rejects a chained attempt and its repetition', async () => {

@@ -37,8 +37,11 @@ async function overload(): Promise<void> {
   }
 }
 
-test('a single rush is served, and so are the callers behind it', async () => {
-  call(9_000);
+test('a few rushes are served, and so are the callers behind them', async () => {
+  for (const count of [6_000, 3_000, 1_000]) {
+    call(count);
+    await clock.advance(2 * roundTrip);
+  }
   while (pending() > 10) {
     await clock.advance(roundTrip);
     call(1);
@@ -55,7 +58,7 @@ test('in a lasting overload, the line becomes short, and the store stays busy', 
   }
   assert.ok(pending() <= 1_200, `${pending()}`);
   assert.equal(served - before, 40 * 200);
-  assert.equal(failures[0], 'not sent behind too many others: the store is overloaded');
+  assert.equal(failures[0], 'not sent while too many others are waiting: the store is overloaded');
 
   await clock.advance(100);
   const failed = failures.length;

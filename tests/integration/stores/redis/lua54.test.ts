@@ -1,5 +1,6 @@
 /** The scripts in Lua 5.4, which tells integers from floats. */
 import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
 import { after, test } from 'node:test';
 import { type RedisClient, RedisStore } from 'dlock-js/redis';
 import { createClient } from 'redis';
@@ -26,7 +27,7 @@ const inLua54 = {
   connect: evalSha,
   isReady: true,
 };
-const create = () => new RedisStore(inLua54);
+const create = () => new RedisStore(Object.assign(new EventEmitter(), inLua54));
 const store = create();
 
 testQueue({ name: 'Lua 5.4', create, watches: true, follows: 'all' });

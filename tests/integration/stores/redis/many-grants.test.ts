@@ -108,7 +108,7 @@ describe('attempts that share a script', () => {
     assert.ok((await admin.pExpireTime('dlock:lasting')) >= Number(last?.score));
   });
 
-  test('go to their own databases if a Proxy around the client chooses these', async (t) => {
+  test('go to their own databases if a Proxy behind the client chooses these', async (t) => {
     const clients = await Promise.all(
       [1, 2].map((database) => admin.duplicate({ database }).connect()),
     );
@@ -122,7 +122,7 @@ describe('attempts that share a script', () => {
         return typeof value === 'function' ? value.bind(client) : value;
       },
     });
-    const store = new RedisStore(proxy);
+    const store = new RedisStore(Object.create(proxy));
     const ask = (index: number) => store.acquireShared('tenants', `${index}`, 60_000, 9);
     await Promise.all(times(2, (index) => tenant.run(index, ask, index)));
     const holders = clients.map((client) => client.zRange('\0\0\0\0\0\0\0\0dlock:tenants', 0, -1));

@@ -4,20 +4,22 @@ import { beforeEach, describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Batch, Outbox, type Request } from '../../../../src/stores/redis/outbox.js';
 import { WriteBacklog } from '../../../../src/stores/redis/write-backlog.js';
-import { eventually } from '../../../../src/testing/fixture.js';
 
 /** The scripts that the client has been given, and for each a function that answers it. */
 let scripts: string[];
 let answers: (() => void)[];
 let outbox: Outbox;
+let backlog: WriteBacklog | undefined;
 const tenant = new AsyncLocalStorage<string>();
 beforeEach(() => {
-  [scripts, answers, outbox] = [[], [], new Outbox()];
+  [scripts, answers, outbox, backlog] = [[], [], new Outbox(), undefined];
 });
 
 function give(script: string): Promise<void> {
   scripts.push(script + (tenant.getStore() ?? ''));
-  return new Promise((resolve) => answers.push(resolve));
+  const answer = new Promise<void>((resolve) => answers.push(resolve));
+  backlog?.add(script, [], [], answer);
+  return answer;
 }
 
 const batchOf = (key: string): Batch => ({
@@ -73,34 +75,38 @@ test('a request that has waited is sent in the async context of its caller', asy
 describe('while the client is behind', () => {
   const tick = () => new Promise((resolve) => process.nextTick(resolve));
   beforeEach(() => {
-    outbox = new Outbox(new WriteBacklog(() => 1));
+    backlog = new WriteBacklog(() => 1);
+    outbox = new Outbox(backlog);
   });
 
-  test('renewals overtake, and each answer lets the next script leave, releases first', async () => {
+  test('renewals and releases overtake, and each answer lets the next attempt leave', async () => {
     for (const token of 'abc') send('attempt', token);
     send('release', 'd');
     send('extension', 'e');
     await tick();
-    assert.deepEqual(scripts.splice(0), ['attempt a', 'extension e']);
-    for (const next of ['release d', 'attempt b', 'attempt c']) {
+    assert.deepEqual(scripts.splice(0), ['attempt a', 'extension e', 'release d']);
+    for (const next of ['attempt b', 'attempt c']) {
       answers.at(-1)?.();
       for (let ticks = 0; ticks < 3; ticks++) await tick();
       assert.deepEqual(scripts.splice(0), [next]);
     }
   });
 
-  test('scripts that hang do not hold up the others for good, even if the process is never idle', async () => {
+  test('scripts that hang do not hold up the others for good', async () => {
     for (const token of 'abc') send('attempt', token);
     while (scripts.length < 3) await nextTurn();
     assert.deepEqual(scripts, ['attempt a', 'attempt b', 'attempt c']);
   });
 });
 
-test('a backlog ends without an answer once the event loop has been idle', async () => {
-  const backlog = new WriteBacklog(() => 100);
-  assert.equal(backlog.isFull, false);
-  backlog.add(200, new Promise(() => {}), assert.fail);
-  await nextTurn();
-  assert.equal(backlog.isFull, true);
-  await eventually('the backlog has ended', () => !backlog.isFull);
+test('without answers, the client gets a quarter of the bytes that it writes in a turn', () => {
+  const backlog = new WriteBacklog(() => 400);
+  const fill = () => {
+    let bytes = 0;
+    for (; !backlog.isFull; bytes++) backlog.add('x', [], [], new Promise(() => {}));
+    return bytes;
+  };
+  assert.equal(fill(), 800);
+  backlog.allowMore();
+  assert.equal(fill(), 100);
 });
