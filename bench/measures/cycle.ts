@@ -12,9 +12,12 @@ import { Worker } from '../workers.js';
 import { type Bench, interleave, type Measure } from './measure.js';
 import { proxied } from './waiters.js';
 
-const rounds = 16;
+/** MariaDB's times scatter so much that the medians of fewer rounds differ widely for the same code. */
+const rounds = 48;
 /** Milliseconds for which one contestant runs before it is the turn of the next. */
 const slice = 50;
+/** Each slice follows this many milliseconds that are not timed, in which the server finishes its work for the last one. */
+const leadIn = 10;
 /**
  * Before a pattern is timed, each process makes many cycles in that pattern: V8 optimizes code after a number of calls,
  * and each pattern runs other code. On a slow server, the warm-up ends after `longest` milliseconds.
@@ -104,8 +107,10 @@ async function compare(
   const here = [...workers.keys()];
   const costs = new Map(here.map((contestant) => [contestant, [] as Cost[]]));
   await interleave(here, rounds, async (contestant) => {
+    const worker = workers.get(contestant) as Worker;
+    await worker.ask('run', { atOnce, time: leadIn } satisfies Slice);
     const before = processorTimeOf(contestant.server);
-    const { cycles, wall, client } = await (workers.get(contestant) as Worker).ask<Spent>('run', {
+    const { cycles, wall, client } = await worker.ask<Spent>('run', {
       atOnce,
       time: slice,
     } satisfies Slice);
@@ -152,7 +157,7 @@ function tableOf(title: string, costs: ReadonlyMap<Contestant, Cost[]>): Table {
   });
   return {
     title,
-    text: `Medians of ${rounds} slices of ${slice} ms, in brackets the middle half. The contestants of one server take turns, after a warm-up in this pattern. In it, they all make ${number(warmUp.cycles)} cycles, or as many as the slowest makes in ${warmUp.longest / 1_000} s, and then each runs for ${runIn / 1_000} s. The last columns compare with the bare client in the same round: 0.5 is half its speed. Locks have a ttl of ${ttl / 1_000} s.`,
+    text: `Medians of ${rounds} slices of ${slice} ms, in brackets the middle half. The contestants of one server take turns in a random order, after a warm-up in this pattern. In it, they all make ${number(warmUp.cycles)} cycles, or as many as the slowest makes in ${warmUp.longest / 1_000} s, and then each runs for ${runIn / 1_000} s. The last columns compare with the bare client in the same round: 0.5 is half its speed. Locks have a ttl of ${ttl / 1_000} s.`,
     columns: [
       'µs a cycle',
       "client's processor, µs",

@@ -1,4 +1,5 @@
 /** The shape that all measures share. */
+import { randomInt } from 'node:crypto';
 import type { Addresses, Session } from '../contestants/contestant.js';
 import type { Table } from '../table.js';
 
@@ -29,15 +30,17 @@ export function inGroups<T>(items: readonly T[], size: number): T[][] {
   return Array.from({ length }, (_, index) => items.slice(index * size, (index + 1) * size));
 }
 
-/** Calls back for each item in each round, every round beginning elsewhere: none is always first. */
+/**
+ * Calls back for each item in each round, in a new random order. In a fixed order, an item would mostly follow the same
+ * other one, and pay for the work that this has left to the server.
+ */
 export async function interleave<T>(
   items: readonly T[],
   rounds: number,
   run: (item: T, round: number) => Promise<void>,
 ): Promise<void> {
   for (let round = 0; round < rounds; round++) {
-    for (let i = 0; i < items.length; i++) {
-      await run(items[(i + round) % items.length] as T, round);
-    }
+    const left = [...items];
+    while (left.length > 0) await run(left.splice(randomInt(left.length), 1)[0] as T, round);
   }
 }
