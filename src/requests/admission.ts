@@ -95,7 +95,8 @@ class Admission {
     const line = this.#lines[kind];
     // Behind a frozen server, nothing else removes the callers that have given up.
     while (line.first?.caller.isWaiting() === false) line.shift()?.reject(withdrawn);
-    if (kind === 'attempt' && !this.#lineLimit.admits(line.length)) return this.#turnAway();
+    if (kind === 'attempt' && !this.#lineLimit.admits(line.length, caller.timeout))
+      return this.#turnAway();
     this.#awaitedUntil = Math.max(this.#awaitedUntil, caller.start + caller.timeout);
     this.#recheckSoon();
     const context = new Context('dlock.Admission');

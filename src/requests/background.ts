@@ -2,12 +2,12 @@
 import { idlePause } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 
-const works = new WeakMap<LockStore, Set<Promise<void>>>();
+const works = new WeakMap<LockStore, Set<Promise<unknown>>>();
 /** How often `settled` has ended for each store. */
 const settlings = new WeakMap<LockStore, number>();
 
 /** Keeps track of `work`, which must never reject, until it ends. */
-export function inBackground(store: LockStore, work: Promise<void>): Promise<void> {
+export function inBackground<T>(store: LockStore, work: Promise<T>): Promise<T> {
   const ofStore = works.get(store) ?? new Set();
   works.set(store, ofStore.add(work));
   void work.then(() => ofStore.delete(work));

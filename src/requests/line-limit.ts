@@ -6,6 +6,7 @@
  * served. Once such a line has overflowed, it is kept short until it has been empty.
  */
 
+/** A caller with a longer `timeout` may join a longer line: one attempt for each millisecond. */
 const longLine = 5_000;
 /** Enough to keep the store busy. */
 const shortLine = 1_000;
@@ -14,22 +15,23 @@ const shortLine = 1_000;
 const mostPeaks = 6;
 
 export class LineLimit {
-  #limit = longLine;
+  #hasOverflowed = false;
   #peak = shortLine;
   #peaks = 0;
 
   /** An attempt has left the line, and `length` others are still waiting. */
   left(length: number): void {
-    if (length === 0) [this.#limit, this.#peak, this.#peaks] = [longLine, shortLine, 0];
+    if (length === 0) [this.#hasOverflowed, this.#peak, this.#peaks] = [false, shortLine, 0];
     if (length <= this.#peak) return;
     this.#peak = length;
     this.#peaks += 1;
   }
 
-  /** Whether a further attempt may join a line of this length. */
-  admits(length: number): boolean {
-    if (this.#peaks < mostPeaks || length < this.#limit) return true;
-    this.#limit = shortLine;
+  /** Whether a further attempt may join a line of this length. `timeout` is that of its caller. */
+  admits(length: number, timeout: number): boolean {
+    const limit = this.#hasOverflowed ? shortLine : Math.max(longLine, timeout);
+    if (this.#peaks < mostPeaks || length < limit) return true;
+    this.#hasOverflowed = true;
     return false;
   }
 }

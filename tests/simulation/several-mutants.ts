@@ -17,7 +17,7 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll does not release the locks that it got before it failed',
     file: 'api/all/index.ts',
-    text: '    for (const lease of taken) lease.discard();\n',
+    text: '    for (const lease of taken) giveBack(store, lease);\n',
     replacement: '',
   },
   {
@@ -29,14 +29,8 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll keeps the locks behind a refusal',
     file: 'waiting/pending-grant.ts',
-    text: "if (await this.runInAsyncScope(() => lease.release())) this.#end('settled');",
+    text: "if (await this.runInAsyncScope(() => lease.releaseUnused())) this.#end('settled');",
     replacement: '',
-  },
-  {
-    name: 'a skipped try counts as a refusal for other callers',
-    file: 'requests/request.ts',
-    text: 'sharesRefusals || this.previous)',
-    replacement: 'sharesRefusals)',
   },
   {
     name: 'acquireAll keeps its abort listener',

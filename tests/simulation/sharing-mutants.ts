@@ -125,7 +125,7 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst keeps the grants behind a refusal',
     file: 'waiting/pending-grant.ts',
-    text: "if (await this.runInAsyncScope(() => lease.release())) this.#end('settled');",
+    text: "if (await this.runInAsyncScope(() => lease.releaseUnused())) this.#end('settled');",
     replacement: '',
   },
   {

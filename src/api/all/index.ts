@@ -15,8 +15,10 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../../lease/options.js';
+import { inBackground } from '../../requests/background.js';
 import { reportStoreError } from '../../requests/store-errors.js';
 import type { LockStore } from '../../store.js';
+import { startsTogether } from '../../waiting/in-order.js';
 import { acquireOrWait, timedOut } from '../acquire.js';
 import { throughOutages } from '../outages.js';
 import { JointTries } from './joint-tries.js';
@@ -66,7 +68,7 @@ export async function tryAcquireAll(
  * ```
  *
  * The locks have a fixed order, whatever the order of `names`. Where the store allows it, the call tries several of
- * them together. If one is held or its answer stalls, it gives back those that come later, and goes on one lock at a time.
+ * them together. If one is held or its answer stalls, it keeps none that come later, and goes on one lock at a time.
  * So callers of this function never deadlock with each other; callers that take one lock while they hold another still
  * can. The locks that are taken first are renewed until all are taken.
  *
@@ -167,8 +169,17 @@ async function acquireInOrder(
   } finally {
     stopListening?.();
     tries.releaseUnread();
-    for (const lease of taken) lease.discard();
+    for (const lease of taken) giveBack(store, lease);
   }
+}
+
+/**
+ * `discard` sends only a few releases at a time. That is too slow where the next call sends all its attempts at once,
+ * since these would overtake the releases, and be refused.
+ */
+function giveBack(store: LockStore, lease: HeldLease): void {
+  if (startsTogether(store)) void inBackground(store, lease.releaseUnused());
+  else lease.discard();
 }
 
 /** The error if a lease is lost while the caller still waits for the other locks. */

@@ -23,8 +23,8 @@ import { withDeadline } from './deadline.js';
 type Try = { readonly attempt: LockAttempt; readonly grant: PendingGrant };
 
 /**
- * A proxy may keep the locks on different servers, or reject a script for two of them. So after a chain has broken behind
- * a grant, a store gets no chained tries for this many milliseconds.
+ * A proxy may keep the locks on different servers, or reject a script for two of them. So after a chained try was skipped
+ * behind a grant, or has failed early, a store gets no chained tries for this many milliseconds.
  */
 const chainPause = 10_000;
 const chainBrokeAt = new WeakMap<LockStore, number>();

@@ -124,6 +124,14 @@ test('a refused try takes no later lock, and publishes no refusal for it', async
   assert.equal(await held(), 'b');
 });
 
+test('a try right behind a refused one does not meet the locks that this has given back', async () => {
+  const many = Array.from({ length: 100 }, (_, index) => `${100 + index}`);
+  await memory.acquire('199', thief, 60_000);
+  assert.equal(await clock.passing(tryAcquireAll(store, many, { minHold: 9_000 })), null);
+  await memory.release('199', thief);
+  assert.ok(await clock.passing(tryAcquireAll(store, many)));
+});
+
 test('of two tries whose attempts cross, one gets all of its locks', async () => {
   const other = new PipeliningStore(memory);
   store.fates.d = (send) => pause(3).then(send);

@@ -67,6 +67,16 @@ test('in a lasting overload, the line becomes short, and the store stays busy', 
   assert.deepEqual([pending(), failures.length], [0, failed]);
 });
 
+test('a longer timeout allows a longer line', async () => {
+  Object.assign(store, { timeout: 20_000 });
+  while (pending() < 7_000 && failures.length === 0) {
+    call(600);
+    await clock.advance(roundTrip);
+  }
+  await clock.advance(400);
+  assert.deepEqual([pending(), failures], [0, []]);
+});
+
 test('an attempt that finds the line full fails only after a turn of the event loop', async () => {
   await overload();
   const before = failures.length;
