@@ -7,9 +7,10 @@ import { clock } from '../base/time/clock.js';
 
 /**
  * The listening goes on for up to this many milliseconds after the last lock, since it is slow to begin it anew for each.
- * It must end, or the client would keep an unused store alive.
+ * Then it ends, or the client would keep an unused store alive. If there are locks again, it begins anew, since the
+ * application may have removed the client's listeners meanwhile.
  */
-const linger = 1_000;
+const linger = 20;
 
 export interface Doubted extends Linked<Doubted> {
   readonly leases: readonly { doubt(): void }[];
@@ -43,7 +44,7 @@ export class BreakListener {
   delete(lock: Doubted): void {
     this.#locks.delete(lock);
     if (this.#locks.first) return;
-    this.#timer ??= outsideCallers(() => clock.setTimer(this.#stopIfUnused, linger, 'idle'));
+    this.#timer ??= outsideCallers(() => clock.setTimer(this.#endLinger, linger, 'idle'));
   }
 
   readonly #doubtAll = (): void => {
@@ -51,10 +52,9 @@ export class BreakListener {
       for (const lease of lock.leases) lease.doubt();
   };
 
-  readonly #stopIfUnused = (): void => {
+  readonly #endLinger = (): void => {
     this.#timer = undefined;
-    if (this.#locks.first) return;
     this.#stop?.();
-    this.#stop = undefined;
+    this.#stop = this.#locks.first && this.#onBreak(this.#doubtAll);
   };
 }
