@@ -17,7 +17,7 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll does not release the locks that it got before it failed',
     file: 'api/all/index.ts',
-    text: '    for (const lease of taken) giveBack(store, lease);\n',
+    text: '    tries.giveBack(taken);\n',
     replacement: '',
   },
   {

@@ -15,10 +15,8 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../../lease/options.js';
-import { inBackground } from '../../requests/background.js';
 import { reportStoreError } from '../../requests/store-errors.js';
 import type { LockStore } from '../../store.js';
-import { startsTogether } from '../../waiting/in-order.js';
 import { acquireOrWait, timedOut } from '../acquire.js';
 import { throughOutages } from '../outages.js';
 import { JointTries } from './joint-tries.js';
@@ -168,18 +166,8 @@ async function acquireInOrder(
     return new HeldLeases(taken.splice(0));
   } finally {
     stopListening?.();
-    tries.releaseUnread();
-    for (const lease of taken) giveBack(store, lease);
+    tries.giveBack(taken);
   }
-}
-
-/**
- * `discard` sends only a few releases at a time. That is too slow where the next call sends all its attempts at once,
- * since these would overtake the releases, and be refused.
- */
-function giveBack(store: LockStore, lease: HeldLease): void {
-  if (startsTogether(store)) void inBackground(store, lease.releaseUnused());
-  else lease.discard();
 }
 
 /** The error if a lease is lost while the caller still waits for the other locks. */

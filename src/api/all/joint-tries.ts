@@ -13,6 +13,7 @@ import { LockAttempt, publishAbandoned } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import { LocalLock } from '../../lease/local-locks.js';
 import type { ResolvedOptions } from '../../lease/options.js';
+import { inBackground } from '../../requests/background.js';
 import type { LockRequest } from '../../requests/request.js';
 import type { LockStore, PreviousAttempt } from '../../store.js';
 import { mostTogether, startsTogether, takeInOrder } from '../../waiting/in-order.js';
@@ -55,9 +56,13 @@ export class JointTries {
     return clock.monotonic() - (chainBrokeAt.get(store) ?? -Infinity) > chainPause;
   }
 
+  get #startsWithChain(): boolean {
+    return startsTogether(this.#store) && this.#mayChain;
+  }
+
   /** Chains tries behind the attempt on the first lock, if that has just been sent. */
   sendBehind({ request }: LockAttempt): void {
-    if (!request.isSent || !startsTogether(this.#store) || !this.#mayChain) return;
+    if (!request.isSent || !this.#startsWithChain) return;
     const names = this.#namesFrom(1);
     if (names.length === 0) return;
     this.#first = request;
@@ -145,10 +150,18 @@ export class JointTries {
     }
   }
 
-  /** For a call that ends without its first lock. */
-  releaseUnread(): void {
-    if (this.#sentAt === undefined) return;
-    for (const { grant } of this.#tries.values()) grant.release();
+  /**
+   * For the end of the call: releases the leases that it does not return, and the tries that it has not read.
+   *
+   * `discard` sends only a few releases at a time. The chain of the next call would overtake them, and be refused.
+   */
+  giveBack(leases: readonly HeldLease[]): void {
+    if (this.#sentAt !== undefined) for (const { grant } of this.#tries.values()) grant.release();
+    for (const lease of leases) {
+      lease.onLost(undefined);
+      if (this.#startsWithChain) void inBackground(this.#store, lease.releaseUnused());
+      else lease.discard();
+    }
   }
 
   /** The try of that lock, if it was given up and may still hold the lock. */

@@ -11,7 +11,7 @@
  * - Its acquire is granted after it has stalled.
  *
  * Some leftovers are common on a healthy store, and as suspects would slow down the tries beside them: a place in the
- * store's queue, a lock that `acquireAll` gives back, or a prompt grant for a caller whose wait has just ended. These
+ * store's queue, a lock that `acquireAll` discards, or a prompt grant for a caller whose wait has just ended. These
  * count only once a release has failed. A lock with `minHold` or `after` does not count before that time has passed.
  */
 import type { PendingRequests } from '../../base/pending.js';

@@ -132,6 +132,25 @@ test('a try right behind a refused one does not meet the locks that this has giv
   assert.ok(await clock.passing(tryAcquireAll(store, many)));
 });
 
+test('with a limit, a refused call releases only a few locks at a time, since each takes a command', async (t) => {
+  const many = Array.from({ length: 100 }, (_, index) => `${100 + index}`);
+  await memory.acquire('199', thief, 60_000);
+  const { mock } = t.mock.method(store, 'release');
+  assert.equal(await clock.passing(tryAcquireAll(store, many, { limit: 2 })), null);
+  await clock.advance(1);
+  assert.equal(mock.callCount(), 20);
+});
+
+test('a lock that is found lost while it is given back causes no store error', async (t) => {
+  const errors: string[] = [];
+  t.after(subscribe('store-error', ({ name }) => errors.push(name)));
+  await memory.acquire('c', thief, 60_000);
+  store.release = async () => false;
+  assert.equal(await clock.passing(tryAcquireAll(store, names)), null);
+  await clock.passing(settled(store));
+  assert.deepEqual(errors, []);
+});
+
 test('of two tries whose attempts cross, one gets all of its locks', async () => {
   const other = new PipeliningStore(memory);
   store.fates.d = (send) => pause(3).then(send);
