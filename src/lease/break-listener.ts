@@ -6,9 +6,9 @@ import { Line, type Linked } from '../base/line.js';
 import { clock } from '../base/time/clock.js';
 
 /**
- * The listening goes on for up to this many milliseconds after the last lock, since it is slow to begin it anew for each.
- * Then it ends, or the client would keep an unused store alive. If there are locks again, it begins anew, since the
- * application may have removed the client's listeners meanwhile.
+ * A listener stays for up to this many milliseconds after the last lock, since subscribing for each lock is slow. It then
+ * unsubscribes, or the client would keep an unused store alive. If there are new locks by then, it subscribes again,
+ * since the application may have removed the client's listeners.
  */
 const linger = 20;
 

@@ -6,12 +6,12 @@
  * served. Once such a line has overflowed, it is kept short until it has been empty.
  */
 
-/** A caller with a longer `timeout` may join a longer line: one attempt for each millisecond. */
+/** A store with a longer `timeout` gets a longer line: one attempt for each millisecond. */
 const longLine = 5_000;
 /** Enough to keep the store busy. */
 const shortLine = 1_000;
 
-/** A line keeps growing if it has been longer than ever this many times. */
+/** A line counts as growing once it has reached a new peak this many times. */
 const mostPeaks = 6;
 
 export class LineLimit {
@@ -27,7 +27,7 @@ export class LineLimit {
     this.#peaks += 1;
   }
 
-  /** Whether a further attempt may join a line of this length. `timeout` is that of its caller. */
+  /** Whether a further attempt may join a line of this length. `timeout` is that of the store. */
   admits(length: number, timeout: number): boolean {
     const limit = this.#hasOverflowed ? shortLine : Math.max(longLine, timeout);
     if (this.#peaks < mostPeaks || length < limit) return true;

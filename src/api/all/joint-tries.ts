@@ -1,8 +1,8 @@
 /**
  * Tries several locks together, for a caller of `acquireAll` or `tryAcquireAll`.
  *
- * If the store can, the tries are chained: it skips each unless the one before has got its lock. They then never take a
- * lock out of order, and can follow right behind the attempt on the first lock.
+ * Some stores can chain tries: they skip each try unless the one before it was granted. Such tries never take a
+ * lock out of order, so they can follow right behind the attempt on the first lock.
  *
  * Other tries may take a lock although an earlier one is refused, so two callers can refuse each other. Only a caller
  * that waits sends them, and only once it has the first lock: callers that want the same locks then wait for that one,
@@ -53,6 +53,8 @@ export class JointTries {
   get #mayChain(): boolean {
     const store = this.#store;
     if (this.#options.limit > 1 || store.dlockChainedAcquire !== store.acquire) return false;
+    // `giveBack` may release all the locks at once, so they must fit into the client's queue.
+    if (this.#names.length > (store.dlockMostTogether?.severalLocks ?? Infinity)) return false;
     return clock.monotonic() - (chainBrokeAt.get(store) ?? -Infinity) > chainPause;
   }
 

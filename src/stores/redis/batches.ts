@@ -1,4 +1,5 @@
 /** Sends the requests of several callers as one script, and passes its outcome on to each. */
+import { types } from 'node:util';
 import { outsideCallers } from '../../base/context.js';
 import type { Batch, Caller } from './outbox.js';
 import { batchReleaseScript, batchShareScript, extendScript, type Script } from './scripts.js';
@@ -19,6 +20,19 @@ export function releaseBatch(sender: ScriptSender): Batch {
 }
 
 /**
+ * Whether this is a client of node-redis or ioredis as its library has made it. A command function, a Proxy, a facade or
+ * a subclass may choose a database by the caller's async context.
+ */
+export function isUnwrapped(client: object): boolean {
+  let evals = 0;
+  for (let part = client; part; part = Object.getPrototypeOf(part)) {
+    if (types.isProxy(part)) return false;
+    if (Object.hasOwn(part, 'eval')) evals += 1;
+  }
+  return evals === 1 && 'emit' in client;
+}
+
+/**
  * For attempts on one shared lock that differ only in their tokens. Attempts on different locks never share a script: a
  * proxy that routes a script by its first key would grant the other locks twice.
  *
@@ -32,6 +46,7 @@ export function sharingBatch(sender: ScriptSender, keys: string[], terms: string
         const tokens = callers.map(({ request }) => request.token);
         const send = () => sender.send(batchShareScript, keys, [...terms, ...tokens]);
         const reply = await callers[0].runInAsyncScope(send);
+        // If the script has refused the whole server, each caller gets that answer by asking alone.
         const answers = answersIn(reply, callers);
         for (const [index, caller] of callers.entries())
           caller.resolve(answers?.[index] ?? caller.sendAlone());

@@ -26,6 +26,9 @@ export function rememberOptions(sentinel: object, master: object): void {
   optionsOfSentinels.set(sentinel, optionsOf(master));
 }
 
+/** False for a sentinel before its first request, and for a cluster that has connected to no master yet. */
+export const showsOptions = (client: object): boolean => optionsOf(client) !== undefined;
+
 /** How many commands the client accepts at once. Infinity if it shows no limit, since that is the default. */
 export function queueLimitOf(client: object): number {
   return Number(optionsOf(client)?.commandsQueueMaxLength) || Infinity;

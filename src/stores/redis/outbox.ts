@@ -74,21 +74,25 @@ export class Outbox {
   readonly #backlog: WriteBacklog | undefined;
   /** The tokens of the waiting attempts. */
   readonly #asking = new Set<string>();
-  #parcels = 0;
   #isFlushDue = false;
   #timer: unknown;
 
   /** @param backlog undefined if the client writes all that it gets at once. */
   constructor(backlog?: WriteBacklog) {
     this.#backlog = backlog;
-    if (backlog) backlog.onAnswer = () => this.#parcels > 0 && this.#flushSoon();
+    if (backlog) backlog.onAnswer = () => this.#isEmpty || this.#flushSoon();
   }
 
   /** Resolves to the reply. May throw if the client does. */
   send(request: Request): Promise<unknown> {
-    if (!request.batch && this.#parcels === 0 && !this.#mustWait(request.lane))
+    if (!request.batch && this.#isEmpty && !this.#mustWait(request.lane))
       return request.sendAlone();
     return new Promise((resolve, reject) => this.#add(new Caller(request, resolve, reject)));
+  }
+
+  get #isEmpty(): boolean {
+    const { extension, release, attempt } = this.#lanes;
+    return !extension.first && !release.first && !attempt.first;
   }
 
   #mustWait(lane: Request['lane']): boolean {
@@ -112,7 +116,6 @@ export class Outbox {
     const parcel: Parcel = { batch, callers: [caller] };
     lane.push(parcel);
     if (batch) lane.open = parcel;
-    this.#parcels += 1;
     this.#flushSoon();
   }
 
@@ -130,7 +133,7 @@ export class Outbox {
       const lane = this.#lanes[name];
       while (lane.first && !this.#mustWait(name)) this.#sendFirst(lane);
     }
-    if (this.#parcels > 0) this.#flushInNextTurn();
+    if (!this.#isEmpty) this.#flushInNextTurn();
   }
 
   #flushInNextTurn(): void {
@@ -145,7 +148,6 @@ export class Outbox {
   #sendFirst(lane: Lane): void {
     const parcel = lane.shift() as Parcel;
     if (parcel === lane.open) lane.open = undefined;
-    this.#parcels -= 1;
     const { batch, callers } = parcel;
     const [first] = callers;
     if (first.request.lane === 'attempt')

@@ -2,9 +2,11 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { tryAcquire } from '../../../src/api/acquire.js';
+import { pause } from '../../../src/base/time/clock.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { DistantStore, roundTrip } from '../../support/distant-store.js';
 import { useFakeClock } from '../../support/fake-clock.js';
+import { cut } from '../../support/scripted-store.js';
 
 const clock = useFakeClock();
 let store: DistantStore;
@@ -64,6 +66,18 @@ test('in a lasting overload, the line becomes short, and the store stays busy', 
   const failed = failures.length;
   call(3_000);
   await clock.advance(200);
+  assert.deepEqual([pending(), failures.length], [0, failed]);
+});
+
+test('a rush is served right after an overload has ended in an outage', async () => {
+  await overload();
+  const { acquire } = store;
+  store.acquire = () => pause(6_000).then(() => Promise.reject(cut));
+  await clock.advance(7_000);
+  store.acquire = acquire;
+  const failed = failures.length;
+  call(3_000);
+  await clock.advance(500);
   assert.deepEqual([pending(), failures.length], [0, failed]);
 });
 

@@ -3,19 +3,22 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { after, describe, test } from 'node:test';
-import { acquire, acquireAll, type LockStore, tryAcquireAll } from 'dlock-js';
+import { acquire, acquireAll, type LockStore, settled, subscribe, tryAcquireAll } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { RedisStore } from 'dlock-js/redis';
-import { createClient } from 'redis';
+import { createClient, createSentinel } from 'redis';
 import { eventually, thief } from '../../../../src/testing/fixture.js';
 import { redisClients } from '../../../support/clients.js';
 import { scriptCallsIn } from '../../../support/commandstats.js';
+import { startSentinel } from '../../../support/servers/sentinel.js';
 import { startRedis } from '../../../support/servers.js';
 
-const server = await startRedis();
+const server = await startRedis([], { onHost: true });
+const sentinel = await startSentinel(`sentinel monitor main 127.0.0.1 ${server.port} 1`);
 const admin = await createClient({ url: server.url }).connect();
 after(async () => {
   admin.destroy();
+  await sentinel.stop();
   await server.stop();
 });
 
@@ -78,6 +81,30 @@ testRoundTrips('openStore', async () => {
   return { store, [Symbol.asyncDispose]: () => store.close() };
 });
 
+async function throughSentinel(nodeClientOptions = {}) {
+  const sentinelRootNodes = [{ host: '127.0.0.1', port: sentinel.port }];
+  const client = createSentinel({ name: 'main', sentinelRootNodes, nodeClientOptions });
+  await client.on('error', () => {}).connect();
+  return { store: new RedisStore(client), [Symbol.asyncDispose]: () => client.destroy() };
+}
+
+testRoundTrips('Sentinel', async () => {
+  const opened = await throughSentinel();
+  await opened.store.release('connect', thief);
+  return opened;
+});
+
+test('a refused call for 300 names does not overflow the limited queue of a sentinel', async (t) => {
+  await using opened = await throughSentinel({ commandsQueueMaxLength: 100 });
+  const errors: unknown[] = [];
+  t.after(subscribe('store-error', ({ error }) => errors.push(error.message)));
+  const names = newNames(300);
+  await admin.set(`dlock:${names.at(-1)}`, thief);
+  assert.equal(await tryAcquireAll(opened.store, names), null);
+  assert.equal(await settled(opened.store), true);
+  assert.deepEqual(errors, []);
+});
+
 describe('attempts that share a script', () => {
   const store = new RedisStore(admin);
   const ask = async (lock: string, tokens: string, limit: number, ttl = 60_000) => {
@@ -128,6 +155,23 @@ describe('attempts that share a script', () => {
     const holders = clients.map((client) => client.zRange('\0\0\0\0\0\0\0\0dlock:tenants', 0, -1));
     assert.deepEqual(await Promise.all(holders), [['0'], ['1']]);
   });
+});
+
+test('attempts that share a script are all refused by a server that evicts keys', async (t) => {
+  await using evicting = await startRedis([
+    '--maxmemory',
+    '50mb',
+    '--maxmemory-policy',
+    'allkeys-lru',
+  ]);
+  const client = await createClient({ url: evicting.url })
+    .on('error', () => {})
+    .connect();
+  t.after(() => client.destroy());
+  const store = new RedisStore(client);
+  const attempts = [...'ab'].map((token) => store.acquireShared('shared', token, 60_000, 9));
+  await Promise.all(attempts.map((attempt) => assert.rejects(attempt, /maxmemory-policy/)));
+  assert.equal(await client.dbSize(), 0);
 });
 
 test('a chained attempt that arrives again is granted again, even if the previous lock is gone', async () => {
