@@ -13,6 +13,7 @@ import { LockAttempt, publishAbandoned } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import { LocalLock } from '../../lease/local-locks.js';
 import type { ResolvedOptions } from '../../lease/options.js';
+import { spareAttempts } from '../../requests/admission.js';
 import { inBackground } from '../../requests/background.js';
 import type { LockRequest } from '../../requests/request.js';
 import type { LockStore, PreviousAttempt } from '../../store.js';
@@ -50,11 +51,15 @@ export class JointTries {
     this.#options = options;
   }
 
+  get #shareOfQueue(): number {
+    return this.#store.dlockMostTogether?.severalLocks ?? Infinity;
+  }
+
   get #mayChain(): boolean {
     const store = this.#store;
     if (this.#options.limit > 1 || store.dlockChainedAcquire !== store.acquire) return false;
     // `giveBack` may release all the locks at once, so they must fit into the client's queue.
-    if (this.#names.length > (store.dlockMostTogether?.severalLocks ?? Infinity)) return false;
+    if (this.#names.length > this.#shareOfQueue) return false;
     return clock.monotonic() - (chainBrokeAt.get(store) ?? -Infinity) > chainPause;
   }
 
@@ -65,7 +70,8 @@ export class JointTries {
   /** Chains tries behind the attempt on the first lock, if that has just been sent. */
   sendBehind({ request }: LockAttempt): void {
     if (!request.isSent || !this.#startsWithChain) return;
-    const names = this.#namesFrom(1);
+    // These tries count as a group only once they are read. Until then, other calls see them only as attempts in flight.
+    const names = this.#namesFrom(1, spareAttempts(this.#store, this.#shareOfQueue));
     if (names.length === 0) return;
     this.#first = request;
     this.#send(names, request);
@@ -84,10 +90,10 @@ export class JointTries {
   }
 
   /** The names end before a lock that this process holds or waits for, since a try would overtake its callers. */
-  #namesFrom(from: number): string[] {
+  #namesFrom(from: number, most = Infinity): string[] {
     const names = this.#names;
     const spare = mostTogether(this.#store, 'severalLocks', this.#options);
-    const last = Math.min(names.length, from + spare);
+    const last = Math.min(names.length, from + spare, from + most);
     let end = from;
     while (end < last && !LocalLock.find(this.#store, names[end] as string)) end += 1;
     return names.slice(from, end);

@@ -58,6 +58,7 @@ function testRoundTrips(name: string, open: () => Promise<{ store: LockStore } &
       await eventually('all are sent', async () => (await scriptCalls()) - before >= 100);
       signal.abort();
       assert.equal(await refused, null);
+      assert.equal(await settled(opened.store), true);
       // A grant would have left a fence.
       assert.equal(await admin.exists(names.map((name) => `\0dlock:${name}`)), 0);
 
@@ -103,6 +104,13 @@ test('a refused call for 300 names does not overflow the limited queue of a sent
   assert.equal(await tryAcquireAll(opened.store, names), null);
   assert.equal(await settled(opened.store), true);
   assert.deepEqual(errors, []);
+});
+
+test('many calls at once do not overflow the limited queue of a sentinel', async () => {
+  await using opened = await throughSentinel({ commandsQueueMaxLength: 100 });
+  await opened.store.release('connect', thief);
+  const groups = await Promise.all(times(8, () => tryAcquireAll(opened.store, newNames(20))));
+  for (const leases of groups) assert.equal(await leases?.release(), true);
 });
 
 describe('attempts that share a script', () => {
