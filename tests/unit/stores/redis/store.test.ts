@@ -73,6 +73,22 @@ test('a temporary error of the server is followed by another request, in whateve
   }
 });
 
+test('a moving slot is noticed, whichever of its errors ioredis reports last', async () => {
+  for (const last of [
+    'TRYAGAIN Multiple keys',
+    'ASK 2609 127.0.0.1:7001',
+    'MOVED 2609 127.0.0.1:7001',
+  ]) {
+    const error = new Error(`Too many Cluster redirections. Last error: ReplyError: ${last}`);
+    const sender = new ScriptSender(
+      accessByFunction(() => Promise.reject(error)),
+      60_000,
+    );
+    await assert.rejects(sender.send(tryScript, [], [], 0));
+    assert.equal(sender.isSlotMoving, true, last);
+  }
+});
+
 test('a server that has become a replica is abandoned, whatever its version', async () => {
   for (const words of [
     "READONLY You can't write against a read only replica. script: 1f, on @user_script:1.",
