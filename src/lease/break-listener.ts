@@ -1,9 +1,9 @@
 /** Casts doubt on the leases of a store when one of its connections has broken. */
 import type { OnBreak } from '../base/breaks.js';
-import type { ConnectionHints } from '../base/connection-hints.js';
 import { outsideCallers } from '../base/context.js';
 import { Line, type Linked } from '../base/line.js';
 import { clock } from '../base/time/clock.js';
+import type { ConnectionHints } from '../store.js';
 
 /**
  * A listener stays for up to this many milliseconds after the last lock, since subscribing for each lock is slow. It then

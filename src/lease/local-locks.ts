@@ -1,8 +1,8 @@
 /** The locks that this process holds or waits for. */
 
-import { type ConnectionHints, hintsOf } from '../base/connection-hints.js';
+import { internalsOf } from '../base/internals.js';
 import type { Moment } from '../base/time/clock.js';
-import type { LockStore } from '../store.js';
+import type { ConnectionHints, LockStore } from '../store.js';
 import { BreakListener, type Doubted } from './break-listener.js';
 
 /** A lease of this process, as far as the queue for its lock needs it. */
@@ -62,7 +62,7 @@ export class LocalLock implements Doubted {
   static at(store: LockStore, name: string): LocalLock {
     const locks = all.get(store) ?? Object.create(null);
     all.set(store, locks);
-    locks[name] ??= new LocalLock(locks, name, hintsOf(store));
+    locks[name] ??= new LocalLock(locks, name, internalsOf(store).hints);
     return locks[name];
   }
 

@@ -4,6 +4,7 @@
  */
 
 import { Context } from '../base/context.js';
+import { internalsOf } from '../base/internals.js';
 import { Line, type Linked } from '../base/line.js';
 import { clock, type Moment, now, oneLoopIteration, pause } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
@@ -43,7 +44,7 @@ const abandonedAfter = (timeout: number) => timeout + 1_500;
  *
  * A cluster gets many more. If one node is frozen, its requests may far outnumber those that the others would answer.
  */
-const mostAbandoned = (store: LockStore) => (store.dlockIsSharded === true ? 3_000 : 100);
+const mostAbandoned = (store: LockStore) => (internalsOf(store).isSharded ? 3_000 : 100);
 
 /**
  * How many attempts in a row may pass a background release. After an outage, each attempt that has failed needs such a

@@ -2,6 +2,7 @@
  * Lets the bursts of a store grow while its callers fall behind. Small bursts keep a pool small, but four callers in each
  * round trip of 30 ms are only 133 a second. All locks of the store share the bound, or one lock would starve the others.
  */
+import { internalsOf } from '../base/internals.js';
 import { type Moment, now } from '../base/time/clock.js';
 import type { LockStore } from '../store.js';
 import type { Waiter } from './waiter.js';
@@ -26,7 +27,7 @@ const behindAt = new WeakMap<LockStore, Moment>();
 export function burstBound(store: LockStore): number {
   const growth = growths.get(store);
   if (growth && now() < growth.until) return growth.bound;
-  return store.dlockMostTogether?.oneLock ?? Infinity;
+  return internalsOf(store).mostTogether?.oneLock ?? Infinity;
 }
 
 export type OnBurstEnd = (inFlight: number) => void;
@@ -40,7 +41,8 @@ export type OnBurstEnd = (inFlight: number) => void;
  * bursts of this store do not grow.
  */
 export function measureBurst(store: LockStore, first: Waiter): OnBurstEnd | undefined {
-  const { oneLock: least = Infinity, oneBusyLock: most = least } = store.dlockMostTogether ?? {};
+  const { oneLock: least = Infinity, oneBusyLock: most = least } =
+    internalsOf(store).mostTogether ?? {};
   if (most <= least) return undefined;
   const { since, options, next } = first;
   const start = now();

@@ -4,7 +4,7 @@
  */
 
 import { onAbort } from '../base/abort.js';
-import { hintsOf } from '../base/connection-hints.js';
+import { internalsOf } from '../base/internals.js';
 import type { Linked } from '../base/line.js';
 import { Alarm } from '../base/time/alarm.js';
 import { clock, type Moment, now, oneLoopIteration } from '../base/time/clock.js';
@@ -83,7 +83,8 @@ export class Waiter implements Linked<Waiter> {
     this.queue = queue;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, finalAskMargin);
     const { store } = lock;
-    if (hintsOf(store)?.isResting?.()) loginEnds.set(store, clock.monotonic() + loginTime);
+    if (internalsOf(store).hints?.isResting?.())
+      loginEnds.set(store, clock.monotonic() + loginTime);
     this.#loginEnd = loginEnds.get(store) ?? -Infinity;
     this.outcome = new Promise((resolve, reject) => {
       this.#resolve = resolve;

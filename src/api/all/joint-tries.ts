@@ -8,6 +8,7 @@
  * that waits sends them, and only once it has the first lock: callers that want the same locks then wait for that one,
  * and leave the others alone.
  */
+import { internalsOf } from '../../base/internals.js';
 import { clock, type Moment, now } from '../../base/time/clock.js';
 import { LockAttempt, publishAbandoned } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
@@ -52,12 +53,13 @@ export class JointTries {
   }
 
   get #shareOfQueue(): number {
-    return this.#store.dlockMostTogether?.severalLocks ?? Infinity;
+    return internalsOf(this.#store).mostTogether?.severalLocks ?? Infinity;
   }
 
   get #mayChain(): boolean {
     const store = this.#store;
-    if (this.#options.limit > 1 || store.dlockChainedAcquire !== store.acquire) return false;
+    if (this.#options.limit > 1 || internalsOf(store).chainedAcquire !== store.acquire)
+      return false;
     // `giveBack` may release all the locks at once, so they must fit into the client's queue.
     if (this.#names.length > this.#shareOfQueue) return false;
     return clock.monotonic() - (chainBrokeAt.get(store) ?? -Infinity) > chainPause;

@@ -1,4 +1,5 @@
 /** Chooses how to read the settings of a store. */
+import { internalsOf } from '../../base/internals.js';
 import type { ServerAccess } from '../../stores/shared/server-access.js';
 import { finding, unread } from '../findings.js';
 import type { Subject } from '../subject.js';
@@ -35,7 +36,7 @@ export async function readServer(
     case 'file':
       return subject.answer(readDirectory(server));
     default:
-      return subject.store.dlockInMemory === true ? inMemory() : custom();
+      return internalsOf(subject.store).isInMemory ? inMemory() : custom();
   }
 }
 

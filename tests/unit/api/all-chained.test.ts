@@ -46,7 +46,7 @@ for (const take of [acquireAll, tryAcquireAll]) {
     });
 
     test('takes the first lock alone while the server is known to be away', async () => {
-      store.dlockMostTogether.startsTogether = false;
+      store.dlockInternals.mostTogether.startsTogether = false;
       assert.ok((await clock.passing(take(store, names)))?.held);
       assert.deepEqual(store.rounds, [1, 4]);
     });

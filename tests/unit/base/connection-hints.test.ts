@@ -13,7 +13,7 @@ test('a member of an opened quorum counts leases and waits, but no refused try',
   const countLocks = (change: number) => {
     locks += change;
   };
-  const member = Object.assign(new MemoryStore(), { dlockCounter: { countLocks } });
+  const member = Object.assign(new MemoryStore(), { dlockInternals: { hints: { countLocks } } });
   await member.acquire('taken', 'rival', 600_000);
   await using store = new ManagedStore(permanent({ store: new QuorumStore([member]) }));
   assert.equal(await tryAcquire(store, 'taken'), null);

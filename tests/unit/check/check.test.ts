@@ -100,9 +100,14 @@ describe('a wrapper', () => {
     await assertFinds(proxy, { ...inMemory, 'locks-fail': /to extend/ });
   });
 
-  test('that inherits from a store counts as a custom store', async () => {
-    const store = Object.assign(Object.create(new FileStore('unused')), customStore());
-    await assertFinds(Object.assign(store, { watch: undefined }), custom);
+  test('that inherits from a store is read, too', async () => {
+    const store = Object.assign(Object.create(new MemoryStore()), customStore());
+    await assertFinds(Object.assign(store, { watch: undefined }), inMemory);
+  });
+
+  test('that has a function for every property counts as a custom store', async () => {
+    const store = Object.assign(customStore(), { dlockInternals: async () => {} });
+    await assertFinds(store as never, custom);
   });
 });
 

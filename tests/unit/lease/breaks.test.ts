@@ -13,8 +13,8 @@ let store: ScriptedStore;
 beforeEach(() => {
   breaks = new Breaks();
   breaks.answered();
-  const dlockCounter = { countLocks() {}, onBreak: breaks.onBreak };
-  store = Object.assign(new ScriptedStore(), { dlockCounter });
+  const hints = { countLocks() {}, onBreak: breaks.onBreak };
+  store = Object.assign(new ScriptedStore(), { dlockInternals: { hints } });
 });
 
 test('a lease is renewed at once, but not again until the server has answered', async () => {

@@ -65,7 +65,7 @@ test('the releases for an attempt that hangs leave nothing behind', async () => 
 
 describe('beside a frozen server', () => {
   /** Tries 100 locks a second for a minute, on a client that answers only after `thaw`. */
-  async function freeze(dlockIsSharded = false) {
+  async function freeze(isSharded = false) {
     const pending: (() => void)[] = [];
     const client = { isFrozen: true, requests: 0, thaw: () => pending.map((answer) => answer()) };
     const answering =
@@ -76,7 +76,12 @@ describe('beside a frozen server', () => {
         return answer;
       };
     const methods = { acquire: answering({ granted: true } as const), release: answering(true) };
-    const store = storeWith({ ...methods, ttl: 30_000, maxAttemptsInFlight: 100, dlockIsSharded });
+    const store = storeWith({
+      ...methods,
+      ttl: 30_000,
+      maxAttemptsInFlight: 100,
+      dlockInternals: { isSharded },
+    });
     const signals: WeakRef<AbortSignal>[] = [];
     for (let order = 0; order < 6_000; order++) {
       const { signal } = new AbortController();

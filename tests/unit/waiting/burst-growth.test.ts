@@ -11,7 +11,9 @@ import { useFakeClock } from '../../support/fake-clock.js';
 
 const clock = useFakeClock();
 const newPool = () =>
-  Object.assign(new DistantStore(new MemoryStore()), { dlockMostTogether: poolCapacity });
+  Object.assign(new DistantStore(new MemoryStore()), {
+    dlockInternals: { mostTogether: poolCapacity },
+  });
 let store: ReturnType<typeof newPool>;
 beforeEach(() => {
   store = newPool();
@@ -101,7 +103,9 @@ test('bursts still grow after a failover to a server that is farther away', asyn
 test('the bursts of a quorum grow only if all members allow it', async () => {
   await read(400, Infinity, new QuorumStore([store, newPool()]));
   assert.equal(largestBurst(), 40);
-  const fixed = Object.assign(newPool(), { dlockMostTogether: { oneLock: 4, severalLocks: 4 } });
+  const fixed = Object.assign(newPool(), {
+    dlockInternals: { mostTogether: { oneLock: 4, severalLocks: 4 } },
+  });
   await read(150, Infinity, new QuorumStore([store, fixed]));
   assert.equal(largestBurst(), 4);
 });

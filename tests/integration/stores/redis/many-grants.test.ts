@@ -186,7 +186,7 @@ test('a chained attempt that arrives again is granted again, even if the previou
   const store: LockStore = new RedisStore(admin);
   const previous = { name: 'first', token: 'a' };
   const ask = (token: string) =>
-    store.dlockChainedAcquire?.call(store, 'second', token, 60_000, undefined, previous);
+    store.dlockInternals?.chainedAcquire?.call(store, 'second', token, 60_000, undefined, previous);
   await store.acquire('first', 'a', 60_000);
   const granted = await ask('b');
   await store.release('first', 'a');

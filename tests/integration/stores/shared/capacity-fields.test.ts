@@ -21,7 +21,7 @@ import { openSchema } from '../../../support/servers/postgres.js';
 import { sharedRedis } from '../../../support/servers.js';
 
 const url = await sharedRedis();
-const namesTogether = (store: LockStore) => store.dlockMostTogether?.severalLocks;
+const namesTogether = (store: LockStore) => store.dlockInternals?.mostTogether?.severalLocks;
 const ten = <T>(open: () => Promise<T>) => Promise.all(Array.from({ length: 10 }, open));
 
 function without<Client extends object>(field: string, client: Client): Client {
@@ -65,7 +65,7 @@ test('mongodb: fewer readers ask together if the client waits only briefly for a
   const readersTogether = (waitQueueTimeoutMS: number) => {
     // The client never connects.
     const client = new MongoClient('mongodb://127.0.0.1:1/dlock', { waitQueueTimeoutMS });
-    return new MongoStore(client.db().collection('locks')).dlockMostTogether?.oneLock;
+    return new MongoStore(client.db().collection('locks')).dlockInternals?.mostTogether?.oneLock;
   };
   assert.deepEqual([0, 1_000, 5_000].map(readersTogether), [Infinity, 16, Infinity]);
 });
@@ -76,7 +76,7 @@ test('mongodb: that bound does not apply to the client of openStore', {
   await using server = await startMongodbAlone();
   await using store = await openStore(`${server.url}?waitQueueTimeoutMS=1000`, { timeout: 30_000 });
   await using _lease = await acquire(store, 'page', { limit: Infinity, waitForStore: true });
-  assert.equal((store as LockStore).dlockMostTogether, undefined);
+  assert.equal((store as LockStore).dlockInternals?.mostTogether, undefined);
 });
 
 test('mysql2: half of the idle connections are used together, or four if the pool hides them', async () => {
