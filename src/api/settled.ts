@@ -5,7 +5,7 @@ import type { WithDurations } from '../base/arguments/duration.js';
 import { Alarm } from '../base/time/alarm.js';
 import { checkStoreArgument } from '../lease/arguments.js';
 import { readWait } from '../lease/options.js';
-import { backgroundEnded, noteSettled } from '../requests/background.js';
+import { Session } from '../session/session.js';
 import type { LockStore } from '../store.js';
 
 /** Options of `settled`. */
@@ -39,11 +39,12 @@ export async function settled(
   checkStoreArgument(store);
   checkOptions('settled', options, ['wait']);
   const wait = readWait('settled', options.wait ?? Infinity);
+  const { background } = Session.of(store);
   return new Promise<boolean>((resolve, reject) => {
     // Background work only keeps the process alive while a request is in flight. A caller of `settled` always does.
     const waitEnd = new Alarm(() => resolve(false), 'awaited');
     waitEnd.setIn(wait);
-    const ended = backgroundEnded(store).then(() => store.settled?.());
+    const ended = background.ended().then(() => store.settled?.());
     ended.then(() => resolve(true), reject).finally(() => waitEnd.cancel());
-  }).finally(() => noteSettled(store));
+  }).finally(() => background.noteSettled());
 }

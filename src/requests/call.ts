@@ -1,7 +1,7 @@
 /** Connects a request to the code that waits for its answer. */
 import { isRefusedAfterWrite } from '../base/errors/set-up.js';
 import { clock } from '../base/time/clock.js';
-import { type Caller, NotSent } from './admission.js';
+import { type Caller, NotSent } from '../session/admission.js';
 
 export type Send<T> = (caller: Caller) => Promise<T>;
 

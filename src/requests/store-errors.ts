@@ -6,8 +6,8 @@ import { type Operation, reasonOf, StoreError } from '../base/errors/errors.js';
 import { escapedMessage } from '../base/errors/escaped.js';
 import { textWithoutSecrets, withoutSecrets } from '../base/errors/hidden-secrets.js';
 import { publish, type Subject } from '../base/events.js';
+import { NotSent } from '../session/admission.js';
 import type { LockStore } from '../store.js';
-import { NotSent } from './admission.js';
 
 export function noAnswer(store: LockStore, timeout: number): Error {
   const known = obstacleOf(store);

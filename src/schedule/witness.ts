@@ -63,12 +63,12 @@ export class Witness {
     return this.#nextRenewal;
   }
 
-  async #extendOrReplace({ store, name, terms: { timeout } }: Plan): Promise<void> {
+  async #extendOrReplace({ store, session, name, terms: { timeout } }: Plan): Promise<void> {
     const ttl = Math.min(recordLife, store.maxTtl ?? Infinity);
     try {
       if (await this.#record?.extend(ttl)) return;
       this.#record = undefined;
-      const lock = { store, name: recordLock(name, 'backlog', randomUUID()) };
+      const lock = { session, name: recordLock(name, 'backlog', randomUUID()) };
       const record = new LockRequest(lock, doneToken, { ttl, timeout });
       await record.writeRecord();
       this.#record = record;

@@ -2,9 +2,9 @@
  * What a local queue knows about its lock. A wait that runs out reports "held" only on this evidence, or if leases of
  * this process fill the lock.
  */
+
 import { type Moment, now } from '../base/time/clock.js';
-import { doubtFromNow, releaseSuspects } from '../requests/leftovers/suspects.js';
-import type { Lock } from '../requests/request.js';
+import type { Lock } from '../session/session.js';
 import type { Waiter } from './waiter.js';
 
 /**
@@ -54,7 +54,7 @@ export class Evidence {
 
   /** Call it before an attempt for `first`. Returns the function to call if the store refuses that attempt. */
   asking(first: Waiter): () => void {
-    const isInDoubt = doubtFromNow(this.#lock);
+    const isInDoubt = this.#lock.session.suspects.doubtFromNow(this.#lock.name);
     return () => {
       if (isInDoubt()) this.#noteDoubt(first);
       else this.#heldUntil = now();
@@ -72,7 +72,7 @@ export class Evidence {
       this.#doubtedAt = -Infinity;
       this.#askAgain();
     };
-    const releases = first.inContext(() => releaseSuspects(this.#lock));
+    const releases = first.inContext(() => this.#lock.session.suspects.release(this.#lock.name));
     for (const release of releases) release.then(onReleased, () => {});
   }
 }

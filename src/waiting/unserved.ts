@@ -2,11 +2,11 @@
  * Explains a wait that has run out although the lock was not known to be held. Either the store has not answered, or it
  * was busy with callers that came earlier.
  */
+
 import type { Moment } from '../base/time/clock.js';
-import { lastAnswerOf } from '../requests/admission.js';
 import type { LockRequest } from '../requests/request.js';
 import { noAnswer } from '../requests/store-errors.js';
-import type { LockStore } from '../store.js';
+import type { Session } from '../session/session.js';
 import type { Waiter } from './waiter.js';
 
 /**
@@ -16,7 +16,7 @@ import type { Waiter } from './waiter.js';
  * @param request the last request that the local queue has made for its first caller.
  */
 export function whyUnserved(
-  store: LockStore,
+  { store, admission }: Session,
   { since, options: { wait } }: Waiter,
   grantedAt: Moment,
   request: LockRequest | undefined,
@@ -24,7 +24,7 @@ export function whyUnserved(
   // Until a request is sent, it waits for admission, and the answers for other locks bring that nearer.
   const sentAt = request?.isSent ? request.sentAt : Infinity;
   // Not `now()`: while the event loop is blocked, the store's answers stay unread.
-  const silence = since + wait - Math.max(grantedAt, Math.min(sentAt, lastAnswerOf(store)));
+  const silence = since + wait - Math.max(grantedAt, Math.min(sentAt, admission.answeredAt));
   if (silence > wait / 2) return noAnswer(store, Math.min(silence, wait));
   return new Error(
     `not served within ${Math.ceil(wait)} ms: the store was busy with earlier callers`,

@@ -4,15 +4,14 @@
  */
 
 import { onAbort } from '../base/abort.js';
-import { internalsOf } from '../base/internals.js';
 import type { Linked } from '../base/line.js';
 import { Alarm } from '../base/time/alarm.js';
 import { clock, type Moment, now, oneLoopIteration } from '../base/time/clock.js';
 import { type AttemptOptions, LockAttempt, type Refusal } from '../lease/attempt.js';
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
-import { withdrawn } from '../requests/admission.js';
-import type { Lock } from '../requests/request.js';
+import { withdrawn } from '../session/admission.js';
+import type { Lock } from '../session/session.js';
 
 /**
  * How long before the end of a wait the store is asked for the last time, at most, in milliseconds. Other libraries
@@ -26,11 +25,6 @@ const shortestPause = 100;
  * the time after which an opened store falls back to its old client, or tries a second login.
  */
 const loginTime = 3_000;
-/**
- * When the `loginTime` of each store ends. A login also delays the waits that follow, such as the wait for the next
- * lock of `acquireAll`.
- */
-const loginEnds = new WeakMap<object, number>();
 
 /** Whether a request that was made at `start` has failed so long after its time limit that the process was paused. */
 export function wasPausedSince(start: Moment, { timeout }: ResolvedOptions): boolean {
@@ -82,10 +76,10 @@ export class Waiter implements Linked<Waiter> {
     this.options = options;
     this.queue = queue;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, finalAskMargin);
-    const { store } = lock;
-    if (internalsOf(store).hints?.isResting?.())
-      loginEnds.set(store, clock.monotonic() + loginTime);
-    this.#loginEnd = loginEnds.get(store) ?? -Infinity;
+    const { session } = lock;
+    // A login also delays the waits that follow, such as the wait for the next lock of `acquireAll`.
+    if (session.internals.hints?.isResting?.()) session.loginEnd = clock.monotonic() + loginTime;
+    this.#loginEnd = session.loginEnd;
     this.outcome = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;

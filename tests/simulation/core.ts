@@ -73,7 +73,9 @@ export async function compileCore(
     plugins: mutant ? [mutating(mutant)] : [],
   });
   const globals = Object.keys(createGlobals({ random: Math.random, warn: () => {} }).globals);
-  const run = compileFunction(outputFiles[0]?.text ?? '', globals, { filename: 'core.cjs' });
+  const run = compileFunction(withOpenSessions(outputFiles[0]?.text ?? ''), globals, {
+    filename: 'core.cjs',
+  });
   return (environment) => {
     const { globals, weakMaps, finalizers, channels } = createGlobals(environment);
     run(...Object.values(globals));
@@ -83,6 +85,12 @@ export async function compileCore(
     };
     return { core: globals.module.exports as Core, weakMaps, forget, reset };
   };
+}
+
+/** Makes the private fields in `src/session/` public, so that the checker can count the entries of their registries. */
+function withOpenSessions(bundle: string): string {
+  const sessionFile = /^\/\/ \S*src\/session\/.*?(?=^\/\/ \S*src\/)/gms;
+  return bundle.replace(sessionFile, (code) => code.replaceAll(/#(?=[a-z])/g, '$'));
 }
 
 const require = createRequire(import.meta.url);

@@ -2,7 +2,7 @@
  * Checks that a refused call leaves alone the aborted attempts whose answer is not overdue. Releasing them would cost the
  * call two round trips on a healthy store, so that it might miss its own deadline.
  */
-import { stallAfter } from '../../src/requests/stall.js';
+import { stallAfter } from '../../src/session/stall.js';
 import type { Attempt } from '../../src/store.js';
 import { must } from './invariants.js';
 import type { SimulatedProcess } from './process.js';

@@ -53,7 +53,7 @@ export const outageMutants: readonly Mutant[] = [
   {
     name: 'a refused try asks again without releasing the failed requests',
     file: 'requests/request.ts',
-    text: 'Promise.all(releaseSuspects(this))',
+    text: 'Promise.all(this.session.suspects.release(this.name))',
     replacement: 'Promise.all([])',
   },
   {
@@ -65,7 +65,7 @@ export const outageMutants: readonly Mutant[] = [
   {
     name: 'a wait through an outage takes a failed request for another holder',
     file: 'api/acquire.ts',
-    text: '!(hasMetNoHolder || hasUnreleased(lock))',
+    text: '!(hasMetNoHolder || lock.session.suspects.has(lock.name))',
     replacement: 'true',
   },
   {

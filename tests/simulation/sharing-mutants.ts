@@ -22,7 +22,7 @@ export const sharingMutants: readonly Mutant[] = [
   },
   {
     name: 'the end of one lease removes all leases of the process from its records',
-    file: 'lease/local-locks.ts',
+    file: 'session/local-locks.ts',
     text: 'this.leases.splice(index, 1);',
     replacement: 'this.leases.splice(0);',
   },
@@ -113,8 +113,8 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a process keeps asking with bursts, and takes no place in the queue after a refusal',
     file: 'waiting/bursts.ts',
-    text: 'options.limit > 1 && this.#isUnbroken && startsTogether',
-    replacement: 'options.limit > 1 && startsTogether',
+    text: 'options.limit > 1 && this.#isUnbroken && this.#session',
+    replacement: 'options.limit > 1 && this.#session',
   },
   {
     name: 'a burst includes writers',

@@ -16,6 +16,7 @@ import {
   resolveOptions,
 } from '../../lease/options.js';
 import { reportStoreError } from '../../requests/store-errors.js';
+import { Session } from '../../session/session.js';
 import type { LockStore } from '../../store.js';
 import { acquireOrWait, timedOut } from '../acquire.js';
 import { throughOutages } from '../outages.js';
@@ -50,7 +51,7 @@ export async function tryAcquireAll(
 ): Promise<Leases | null> {
   const wanted = readWanted(store, names, options, leaseOptions);
   try {
-    const outcome = await acquireInOrder(store, wanted);
+    const outcome = await acquireInOrder(wanted);
     return typeof outcome === 'string' ? null : outcome;
   } catch (error) {
     throw forCaller(error, wanted.options.signal);
@@ -87,10 +88,10 @@ export async function acquireAll(
 ): Promise<Leases> {
   const wanted = readWanted(store, names, options, acquireOptions, Infinity);
   try {
-    const outcome = await throughOutages(store, wanted.options, (left) =>
-      acquireInOrder(store, { ...wanted, options: left }),
+    const outcome = await throughOutages(wanted.session, wanted.options, (left) =>
+      acquireInOrder({ ...wanted, options: left }),
     );
-    if (typeof outcome === 'string') throw timedOut({ store, name: outcome }, wanted.options);
+    if (typeof outcome === 'string') throw timedOut({ ...wanted, name: outcome }, wanted.options);
     return outcome;
   } catch (error) {
     throw forCaller(error, wanted.options.signal);
@@ -98,6 +99,7 @@ export async function acquireAll(
 }
 
 interface Wanted {
+  readonly session: Session;
   /** In the order in which every process takes them. */
   readonly names: readonly string[];
   /** The options for each of the locks. */
@@ -120,17 +122,14 @@ function readWanted(
   if (!resolved)
     throw new TypeError('acquireAll and tryAcquireAll need at least one name, not none');
   // `sort` compares code units. The order of a locale could differ between machines.
-  return { names: distinct.sort(), options: resolved };
+  return { session: Session.of(store), names: distinct.sort(), options: resolved };
 }
 
 /**
  * Returns the leases, or the name of a lock that somebody else held for the whole `wait`. Unless it returns leases, it
  * releases all locks that it has taken.
  */
-async function acquireInOrder(
-  store: LockStore,
-  { names, options }: Wanted,
-): Promise<HeldLeases | string> {
+async function acquireInOrder({ session, names, options }: Wanted): Promise<HeldLeases | string> {
   const { signal, wait } = options;
   signal?.throwIfAborted();
   const end = clock.monotonic() + wait;
@@ -142,7 +141,7 @@ async function acquireInOrder(
     taken.push(lease);
     lease.onLost(() => over.abort(lostMeanwhile(lease)));
   };
-  const tries = new JointTries(store, names, terms);
+  const tries = new JointTries(session, names, terms);
   const stopListening = signal && onAbort(signal, () => over.abort(signal.reason));
   try {
     for (let name = names[0]; name !== undefined; name = names[taken.length]) {
@@ -150,7 +149,7 @@ async function acquireInOrder(
         await tries.read(left(), keep);
         continue;
       }
-      const lock = { store, name };
+      const lock = { session, name };
       const rest = { ...terms, wait: left() };
       const lease = await (taken.length === 0
         ? acquireOrWait(lock, rest, (first) => tries.sendBehind(first))

@@ -8,33 +8,24 @@
  * that waits sends them, and only once it has the first lock: callers that want the same locks then wait for that one,
  * and leave the others alone.
  */
-import { internalsOf } from '../../base/internals.js';
-import { clock, type Moment, now } from '../../base/time/clock.js';
+
+import { type Moment, now } from '../../base/time/clock.js';
 import { LockAttempt, publishAbandoned } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
-import { LocalLock } from '../../lease/local-locks.js';
 import type { ResolvedOptions } from '../../lease/options.js';
-import { spareAttempts } from '../../requests/admission.js';
-import { inBackground } from '../../requests/background.js';
 import type { LockRequest } from '../../requests/request.js';
-import type { LockStore, PreviousAttempt } from '../../store.js';
-import { mostTogether, startsTogether, takeInOrder } from '../../waiting/in-order.js';
+import type { Session } from '../../session/session.js';
+import type { PreviousAttempt } from '../../store.js';
+import { takeInOrder } from '../../waiting/in-order.js';
 import { PendingGrant, stalledAfter } from '../../waiting/pending-grant.js';
 import { wasPausedSince } from '../../waiting/waiter.js';
 import { withDeadline } from './deadline.js';
 
 type Try = { readonly attempt: LockAttempt; readonly grant: PendingGrant };
 
-/**
- * A proxy may keep the locks on different servers, or reject a script for two of them. So after a chained try was skipped
- * behind a grant, or has failed early, a store gets no chained tries for this many milliseconds.
- */
-const chainPause = 10_000;
-const chainBrokeAt = new WeakMap<LockStore, number>();
-
 /** The tries of one call. */
 export class JointTries {
-  readonly #store: LockStore;
+  readonly #session: Session;
   readonly #names: readonly string[];
   readonly #options: ResolvedOptions;
   /** The last group of tries, by name. */
@@ -46,34 +37,32 @@ export class JointTries {
   /** Whether the caller takes its remaining locks one at a time. */
   #isSerial = false;
 
-  constructor(store: LockStore, names: readonly string[], options: ResolvedOptions) {
-    this.#store = store;
+  constructor(session: Session, names: readonly string[], options: ResolvedOptions) {
+    this.#session = session;
     this.#names = names;
     this.#options = options;
   }
 
   get #shareOfQueue(): number {
-    return internalsOf(this.#store).mostTogether?.severalLocks ?? Infinity;
+    return this.#session.groups.most.severalLocks;
   }
 
   get #mayChain(): boolean {
-    const store = this.#store;
-    if (this.#options.limit > 1 || internalsOf(store).chainedAcquire !== store.acquire)
-      return false;
+    if (this.#options.limit > 1) return false;
     // `giveBack` may release all the locks at once, so they must fit into the client's queue.
     if (this.#names.length > this.#shareOfQueue) return false;
-    return clock.monotonic() - (chainBrokeAt.get(store) ?? -Infinity) > chainPause;
+    return this.#session.groups.mayChain;
   }
 
   get #startsWithChain(): boolean {
-    return startsTogether(this.#store) && this.#mayChain;
+    return this.#session.groups.most.startsTogether === true && this.#mayChain;
   }
 
   /** Chains tries behind the attempt on the first lock, if that has just been sent. */
   sendBehind({ request }: LockAttempt): void {
     if (!request.isSent || !this.#startsWithChain) return;
     // These tries count as a group only once they are read. Until then, other calls see them only as attempts in flight.
-    const names = this.#namesFrom(1, spareAttempts(this.#store, this.#shareOfQueue));
+    const names = this.#namesFrom(1, this.#session.admission.spare(this.#shareOfQueue));
     if (names.length === 0) return;
     this.#first = request;
     this.#send(names, request);
@@ -94,10 +83,10 @@ export class JointTries {
   /** The names end before a lock that this process holds or waits for, since a try would overtake its callers. */
   #namesFrom(from: number, most = Infinity): string[] {
     const names = this.#names;
-    const spare = mostTogether(this.#store, 'severalLocks', this.#options);
+    const spare = this.#session.groups.room('severalLocks', this.#options);
     const last = Math.min(names.length, from + spare, from + most);
     let end = from;
-    while (end < last && !LocalLock.find(this.#store, names[end] as string)) end += 1;
+    while (end < last && !this.#session.locks.find(names[end] as string)) end += 1;
     return names.slice(from, end);
   }
 
@@ -120,15 +109,15 @@ export class JointTries {
     const { signal, timeout } = this.#options;
     // After an abort, only an attempt that knows of it counts as a suspect.
     const how = previous && { previous, signal };
-    const attempt = new LockAttempt({ store: this.#store, name }, this.#options, how);
+    const attempt = new LockAttempt({ session: this.#session, name }, this.#options, how);
     const answer = attempt.answer.catch((error) => {
       // A proxy may reject just the chain, in words that the store does not know. The caller then asks again.
       const mayBeRejected = previous && !signal?.aborted && now() - start < timeout / 2;
-      if (mayBeRejected) chainBrokeAt.set(this.#store, clock.monotonic());
+      if (mayBeRejected) this.#session.groups.pauseChains();
       if (mayBeRejected || wasPausedSince(start, this.#options)) return undefined;
       throw error;
     });
-    return { attempt, grant: new PendingGrant(this.#store, answer) };
+    return { attempt, grant: new PendingGrant(this.#session, answer) };
   }
 
   /**
@@ -147,11 +136,10 @@ export class JointTries {
       return true;
     };
     try {
-      const read = (end: Promise<void>) => takeInOrder(this.#store, grants, take, end);
+      const read = (end: Promise<void>) => takeInOrder(this.#session, grants, take, end);
       const outcome = await withDeadline(Math.max(wait, stalledAfter), signal, read);
       if (outcome !== 'skipped') this.#isSerial = outcome !== 'granted';
-      else if (kept > 0 || this.#first?.phase === 'granted')
-        chainBrokeAt.set(this.#store, clock.monotonic());
+      else if (kept > 0 || this.#first?.phase === 'granted') this.#session.groups.pauseChains();
     } catch (error) {
       const names = [...this.#tries.keys()];
       const name = (names[kept] ?? names.at(-1)) as string;
@@ -169,7 +157,7 @@ export class JointTries {
     if (this.#sentAt !== undefined) for (const { grant } of this.#tries.values()) grant.release();
     for (const lease of leases) {
       lease.onLost(undefined);
-      if (this.#startsWithChain) void inBackground(this.#store, lease.releaseUnused());
+      if (this.#startsWithChain) this.#session.background.add(lease.releaseUnused());
       else lease.discard();
     }
   }

@@ -5,8 +5,8 @@ import { clock } from '../../base/time/clock.js';
 import type { LockAttempt } from '../../lease/attempt.js';
 import type { HeldLease } from '../../lease/lease.js';
 import type { ResolvedOptions } from '../../lease/options.js';
-import type { Lock } from '../../requests/request.js';
 import { noAnswer, reportStoreError } from '../../requests/store-errors.js';
+import type { Lock } from '../../session/session.js';
 import { LocalQueue } from '../../waiting/local-queue.js';
 import type { Waiter } from '../../waiting/waiter.js';
 import { acquireOrWait, outcomeOf } from '../acquire.js';
@@ -39,7 +39,7 @@ export async function acquireLaterLock(
   const releases = releaseOwnAttempts(waiter, jointTry);
   const mayHaveHeld = await withDeadline(timeout, signal, (over) => Promise.race([releases, over]));
   if (mayHaveHeld === undefined)
-    throw reportStoreError(lock, 'acquire', noAnswer(lock.store, timeout));
+    throw reportStoreError(lock, 'acquire', noAnswer(lock.session.store, timeout));
   return mayHaveHeld ? tryOnce() : null;
 }
 

@@ -14,19 +14,18 @@
  * store's queue, a lock that `acquireAll` discards, or a prompt grant for a caller whose wait has just ended. These
  * count only once a release has failed. A lock with `minHold` or `after` does not count before that time has passed.
  */
+
 import type { PendingRequests } from '../../base/pending.js';
 import { releaseUntilFree } from '../../base/release-until-free.js';
 import { clock, idlePause, type Moment, now, type TimerKind } from '../../base/time/clock.js';
-import type { LockStore } from '../../store.js';
-import { inBackground } from '../background.js';
+import type { Session } from '../../session/session.js';
+import { stallAfter } from '../../session/stall.js';
+import type { Unreleased } from '../../session/suspects.js';
 import type { Phase } from '../phase.js';
-import { stallAfter } from '../stall.js';
-import { passStuckReleases, throttleRelease } from './release-line.js';
-import { addUnreleased, deleteUnreleased, type Unreleased } from './suspects.js';
 
 /** The part of a `LockRequest` that a leftover needs. */
 interface Request {
-  readonly store: LockStore;
+  readonly session: Session;
   readonly name: string;
   readonly timeout: number;
   readonly phase: Phase;
@@ -92,22 +91,22 @@ export class Leftover implements Unreleased {
    */
   giveBack({ after = 0, isTooLate = false }: GiveBackOptions): void {
     this.#wasGrantedTooLate ||= isTooLate;
-    void inBackground(this.request.store, this.#giveBack(after));
+    this.request.session.background.add(this.#giveBack(after));
   }
 
   async #giveBack(after: number): Promise<void> {
     if (after > 0) await idlePause(after);
-    const { store, acquires, timeout, longestStay: ttl } = this.request;
-    if (this.#hasFailed) addUnreleased(this);
+    const { session, acquires, timeout, longestStay: ttl } = this.request;
+    if (this.#hasFailed) this.request.session.suspects.add(this);
     // A release in flight keeps the process alive, so that a short script frees its lock. That ends once the releases
     // have failed for a `timeout`. Otherwise the overlapping releases of several locks could keep it alive for a ttl.
     const awaitedUntil = clock.monotonic() + timeout;
     let timer: TimerKind = 'awaited';
     const release = () => {
-      const answer = throttleRelease(store, () => this.release(timer));
+      const answer = session.releaseLine.send(() => this.release(timer));
       answer.catch(() => {
         this.#hasReleaseFailed = true;
-        addUnreleased(this);
+        this.request.session.suspects.add(this);
         if (clock.monotonic() >= awaitedUntil) timer = 'idle';
       });
       return answer;
@@ -115,11 +114,16 @@ export class Leftover implements Unreleased {
     // The releases ahead in the line may hang on another node of a cluster.
     let withdraw: (() => void) | undefined;
     void acquires.settled().then(() => {
-      if (this.#isServerAnswering) withdraw = passStuckReleases(store, () => this.release('idle'));
+      if (this.#isServerAnswering)
+        withdraw = session.releaseLine.passIfStuck(() => {
+          const done = this.release('idle').catch(() => {});
+          session.background.add(done);
+          return done;
+        });
     });
     await releaseUntilFree({ acquires, ttl, longestPause: timeout, release });
     withdraw?.();
-    deleteUnreleased(this);
+    this.request.session.suspects.delete(this);
   }
 
   /** Whether the lock's server has answered all acquires, and no request has timed out. */
@@ -135,7 +139,8 @@ export class Leftover implements Unreleased {
     const hadStalledGrant = this.#hasStalledGrant;
     const wasHeld = await this.request.releaseWhenAdmitted(timer);
     // If a grant has arrived meanwhile, this release may have overtaken its acquire.
-    if (wasHeld || this.#hasStalledGrant === hadStalledGrant) deleteUnreleased(this);
+    if (wasHeld || this.#hasStalledGrant === hadStalledGrant)
+      this.request.session.suspects.delete(this);
     return wasHeld;
   }
 
@@ -146,6 +151,6 @@ export class Leftover implements Unreleased {
   noteGrant(): void {
     if (!this.#hasStalled) return;
     this.#hasStalledGrant = true;
-    addUnreleased(this);
+    this.request.session.suspects.add(this);
   }
 }

@@ -9,7 +9,7 @@ import { clock } from '../../base/time/clock.js';
 import { growingPauses, spread } from '../../base/time/pauses.js';
 import { Sleep } from '../../base/time/sleep.js';
 import type { Refusal } from '../../lease/attempt.js';
-import type { Lock } from '../../requests/request.js';
+import type { Lock } from '../../session/session.js';
 import type { News } from '../../store.js';
 import { Approach } from './approach.js';
 import { hasForeignHolder, planForeignPoll } from './foreign-polls.js';
@@ -67,7 +67,9 @@ export class WakeUps {
   /** The patience to send with the next attempt. Without one, a refused attempt gets no place in the store's queue. */
   get patience(): number | undefined {
     if (this.#mode === 'watching') return watchingPatience;
-    return this.#mode === 'polling' || !this.#lock.store.watch ? pollingPatience : undefined;
+    return this.#mode === 'polling' || !this.#lock.session.store.watch
+      ? pollingPatience
+      : undefined;
   }
 
   /** The `patience` of the next caller, if the lock can be passed on to it: only a store with a queue can do that. */
@@ -174,14 +176,14 @@ export class WakeUps {
     // places have a longer `placeFor`.
     if (placeFor > watchingPatience) return longest;
     if (!hasForeignHolder(refusal)) return longest;
-    return planForeignPoll(this.#lock.store, this.#backoff, longest);
+    return planForeignPoll(this.#lock.session, this.#backoff, longest);
   }
 
   /** If a watch cannot be opened, this process polls, and tries again after a later refusal. */
   #openWatch(): void {
     if (this.#watch || clock.monotonic() < this.#watchAt) return;
-    const { store, name } = this.#lock;
-    const open = async () => store.watch?.(name, this.#onNews);
+    const { session, name } = this.#lock;
+    const open = async () => session.store.watch?.(name, this.#onNews);
     const watch = open();
     this.#watch = watch;
     this.#mode = 'polling';

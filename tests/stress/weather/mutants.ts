@@ -113,8 +113,8 @@ export const weatherMutants: readonly WeatherMutant[] = [
   },
   {
     name: 'a store never learns that its locks have ended',
-    file: 'lease/local-locks.ts',
-    text: 'this.#hints?.countLocks(-1, cause);',
+    file: 'session/local-locks.ts',
+    text: 'hints?.countLocks(-1, cause);',
     replacement: '',
     store: 'postgres',
     weather: 'down',

@@ -1,12 +1,14 @@
 /** The release of attempts whose caller has left. `api/all-together.test.ts` has the cases of `acquireAll`. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/time/clock.js';
 import { LockAttempt } from '../../../src/lease/attempt.js';
 import { HeldLease } from '../../../src/lease/lease.js';
 import { leaseOptions, resolveOptions } from '../../../src/lease/options.js';
-import { withdrawn } from '../../../src/requests/admission.js';
 import { LockRequest } from '../../../src/requests/request.js';
+import { withdrawn } from '../../../src/session/admission.js';
+import { lockOf } from '../../../src/session/session.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { thief } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';
@@ -16,7 +18,7 @@ const clock = useFakeClock();
 test('the token of an attempt that was never sent is not released', async () => {
   const store = Object.assign(new MemoryStore(), { maxAttemptsInFlight: 1 });
   await store.acquire('import', thief, 60_000);
-  const place = new LockRequest({ store, name: 'import' }, thief, { ttl: 1, timeout: 1_000 });
+  const place = new LockRequest(lockOf(store, 'import'), thief, { ttl: 1, timeout: 1_000 });
   const options = resolveOptions(store, 'import', {}, leaseOptions);
   const earlier = new LockAttempt(place, options);
   const attempt = new LockAttempt(place, options, { place, isWanted: () => false });
@@ -30,7 +32,7 @@ test('the token of an attempt that was never sent is not released', async () => 
 
 async function grantedAttempt(store: MemoryStore) {
   const options = resolveOptions(store, 'import', {}, leaseOptions);
-  const attempt = new LockAttempt({ store, name: 'import' }, options);
+  const attempt = new LockAttempt(lockOf(store, 'import'), options);
   const lease = await attempt.answer;
   assert.ok(lease instanceof HeldLease, 'the lock should have been free');
   return { attempt, lease };

@@ -2,9 +2,11 @@
  * `acquireAll` releases the token of a place that the local queue has given up. If the queue used that token again, the
  * release could end the lease of another caller.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { acquireOptions, resolveOptions } from '../../../src/lease/options.js';
+import { lockOf } from '../../../src/session/session.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { thief } from '../../../src/testing/fixture.js';
 import { LocalQueue } from '../../../src/waiting/local-queue.js';
@@ -18,7 +20,7 @@ async function afterFirstCaller() {
   const memory = new MemoryStore();
   await memory.acquire('import', thief, 60_000);
   const store = new DistantStore(memory);
-  const queue = LocalQueue.at({ store, name: 'import' });
+  const queue = LocalQueue.at(lockOf(store, 'import'));
   const join = (wait: number) =>
     queue.join(resolveOptions(store, 'import', { wait }, acquireOptions));
   const [first, second] = [join(500), join(2_000)];

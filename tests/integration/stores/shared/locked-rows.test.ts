@@ -1,4 +1,5 @@
 /** A request that waits for a row which a transaction has locked does not hold up the other locks of its store. */
+
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { acquire, type LockStore, once, type Query, settled, tryAcquire } from 'dlock-js';
@@ -7,6 +8,7 @@ import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Pool } from 'pg';
 import { periodLock } from '../../../../src/base/arguments/names.js';
 import { LockRequest } from '../../../../src/requests/request.js';
+import { lockOf } from '../../../../src/session/session.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { openDatabase } from '../../../support/mysql.js';
 import { never } from '../../../support/scripted-store.js';
@@ -111,7 +113,10 @@ describe('while a transaction has locked the rows of periods', { concurrency: tr
       const releases = t.mock.method(store, 'release').mock;
       const lock = { store, name: periodLock('import', 'today') };
       for (const token of ['first', 'second']) {
-        new LockRequest(lock, token, { ttl: 1_000, timeout: 300_000 }).giveBack();
+        new LockRequest(lockOf(store, lock.name), token, {
+          ttl: 1_000,
+          timeout: 300_000,
+        }).giveBack();
       }
       await eventually('both are sent', () => releases.callCount() === 2);
       assert.equal(await (await acquire(store, 'other')).release(), true);

@@ -61,7 +61,7 @@ interface Entry extends Linked<Entry> {
   reject(error: NotSent): void;
 }
 
-class Admission {
+export class Admission {
   readonly #store: LockStore;
   /** When each request in flight was sent, oldest first. */
   readonly #inFlight: number[] = [];
@@ -89,7 +89,13 @@ class Admission {
     this.#store = store;
   }
 
+  /**
+   * Calls `send` when the store has room, in the async context of this call. `send` must not throw.
+   *
+   * @throws NotSent if the caller gives up before that, or has too little time left.
+   */
   enter<T>(kind: Kind, caller: Caller, send: () => Promise<T>): Promise<T> {
+    if ((this.#store.maxAttemptsInFlight ?? Infinity) === Infinity) return send();
     if (!this.#hasRoom) this.#forgetAbandoned(caller.timeout);
     this.#sendNext();
     if (this.#hasRoom) return this.#send(send);
@@ -107,10 +113,19 @@ class Admission {
     });
   }
 
-  get inFlight(): number {
-    return this.#inFlight.length;
+  /**
+   * How many attempts may be sent together. They must not wait in line, where their time limits would run, and they
+   * leave room for one attempt on another lock, in case they all hang. If a store names no limit, nothing is known of
+   * its client, which may queue them.
+   *
+   * @param most how many attempts may then be in flight, including those of other callers.
+   */
+  spare(most: number): number {
+    const { maxAttemptsInFlight: limit = Infinity } = this.#store;
+    return limit === Infinity ? 0 : Math.min(most, limit - 1) - this.#inFlight.length;
   }
 
+  /** When the store last answered a request that needed admission. */
   get answeredAt(): Moment {
     return this.#answeredAt;
   }
@@ -218,43 +233,3 @@ class Admission {
  * - `giveBack`: a release in the background, for which no caller waits.
  */
 export type Kind = 'attempt' | 'repetition' | 'giveBack';
-
-const admissions = new WeakMap<LockStore, Admission>();
-
-/**
- * How many attempts may be sent together. They must not wait in line, where their time limits would run, and they leave
- * room for one attempt on another lock, in case they all hang. If a store names no limit, nothing is known of its
- * client, which may queue them.
- *
- * @param most how many attempts may then be in flight, including those of other callers.
- */
-export function spareAttempts(store: LockStore, most: number): number {
-  const { maxAttemptsInFlight: limit = Infinity } = store;
-  if (limit === Infinity) return 0;
-  return Math.min(most, limit - 1) - (admissions.get(store)?.inFlight ?? 0);
-}
-
-/** When the store last answered a request that needed admission. */
-export function lastAnswerOf(store: LockStore): Moment {
-  return admissions.get(store)?.answeredAt ?? -Infinity;
-}
-
-/**
- * Calls `send` when the store has room, in the async context of this call. `send` must not throw.
- *
- * @throws NotSent if the caller gives up before that, or has too little time left.
- */
-export function whenAdmitted<T>(
-  store: LockStore,
-  kind: Kind,
-  caller: Caller,
-  send: () => Promise<T>,
-): Promise<T> {
-  if ((store.maxAttemptsInFlight ?? Infinity) === Infinity) return send();
-  let admission = admissions.get(store);
-  if (!admission) {
-    admission = new Admission(store);
-    admissions.set(store, admission);
-  }
-  return admission.enter(kind, caller, send);
-}

@@ -6,13 +6,12 @@
 
 import { Context } from '../base/context.js';
 import { clock, type Moment, now } from '../base/time/clock.js';
-import type { Attempt, LockStore } from '../store.js';
+import type { Attempt } from '../store.js';
 import type { Caller } from './admission.js';
 import { stallAfter } from './stall.js';
 
 /** The request of a caller that does not wait for the lock. */
 interface TryRequest {
-  readonly store: LockStore;
   readonly name: string;
   readonly limit: number;
   readonly ttl: number;
@@ -114,20 +113,17 @@ function roomBeside({ request, caller }: Try): number {
   return isLease ? request.limit - 1 : 1;
 }
 
-const all = new WeakMap<LockStore, Locks>();
+export class SharedTries {
+  readonly #locks: Locks = Object.create(null);
 
-/** Resolves to the answer to `send`, or to the refusal of another caller's request. `send` must not throw. */
-export function shareTry(own: Try): Promise<Attempt> {
-  const { store, name, limit } = own.request;
-  let locks = all.get(store);
-  if (!locks) {
-    locks = Object.create(null) as Locks;
-    all.set(store, locks);
+  /** Resolves to the answer to `send`, or to the refusal of another caller's request. `send` must not throw. */
+  share(own: Try): Promise<Attempt> {
+    const { name, limit } = own.request;
+    // No name begins with a single NUL.
+    const key = limit === 1 ? name : `\0${limit} ${name}`;
+    const inFlight = this.#locks[key];
+    if (inFlight) return inFlight.join(own);
+    this.#locks[key] = new Tries(this.#locks, key);
+    return this.#locks[key].ask(own);
   }
-  // No name begins with a single NUL.
-  const key = limit === 1 ? name : `\0${limit} ${name}`;
-  const inFlight = locks[key];
-  if (inFlight) return inFlight.join(own);
-  locks[key] = new Tries(locks, key);
-  return locks[key].ask(own);
 }

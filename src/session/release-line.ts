@@ -2,11 +2,9 @@
  * Sends the releases of leftovers, a few at a time. In an outage every attempt fails, and each has a lock to give
  * back: all their releases together would fill the queue of the client, and burden a server in trouble.
  */
-import { Context, outsideCallers } from '../../base/context.js';
-import { clock, idlePause } from '../../base/time/clock.js';
-import { growingPauses } from '../../base/time/pauses.js';
-import type { LockStore } from '../../store.js';
-import { inBackground } from '../background.js';
+import { Context, outsideCallers } from '../base/context.js';
+import { clock, idlePause } from '../base/time/clock.js';
+import { growingPauses } from '../base/time/pauses.js';
 
 /** How many releases of one store may be in flight. The others wait in line. */
 const mostInFlight = 20;
@@ -15,7 +13,7 @@ const newBackoff = () => growingPauses(50, 1_000);
 /** A full line counts as stuck once it has not moved for this many milliseconds. */
 const stuckAfter = 250;
 
-class ReleaseLine {
+export class ReleaseLine {
   #inFlight = 0;
   readonly #waiting: (() => void)[] = [];
   #backoff: ReturnType<typeof newBackoff> | undefined;
@@ -94,31 +92,4 @@ class ReleaseLine {
   get #isBackingOff(): boolean {
     return clock.monotonic() < this.#backoffEnd;
   }
-}
-
-const lines = new WeakMap<LockStore, ReleaseLine>();
-
-/**
- * Calls `release` when few enough releases are in flight. Rejects if it fails, or without calling it if another release
- * has just failed. The caller then tries again later.
- */
-export function throttleRelease(store: LockStore, release: () => Promise<unknown>): Promise<void> {
-  const line = lines.get(store) ?? new ReleaseLine();
-  lines.set(store, line);
-  return line.send(release);
-}
-
-/**
- * Calls `release` if `throttleRelease` would reject it, or make it wait behind releases that get no answer. Only a
- * few releases pass at a time, since their server may have stopped answering, too.
- *
- * @returns a function that withdraws the release, if it has not been sent.
- */
-export function passStuckReleases(
-  store: LockStore,
-  release: () => Promise<unknown>,
-): (() => void) | undefined {
-  const ignore = () => {};
-  const awaited = () => inBackground(store, release().then(ignore, ignore));
-  return lines.get(store)?.passIfStuck(awaited);
 }
