@@ -5,7 +5,7 @@ import { clock, idlePause } from './time/clock.js';
 import { growingPauses } from './time/pauses.js';
 import { Sleep } from './time/sleep.js';
 
-/** What must be known of a leftover, or of a vote in a quorum. */
+/** What must be known of a claim, or of a vote in a quorum. */
 interface ReleaseTerms {
   readonly acquires: PendingRequests;
   /** After how many milliseconds the lock has expired by itself. */
@@ -43,9 +43,9 @@ export async function releaseUntilFree(terms: ReleaseTerms): Promise<void> {
     );
   // While an acquire is in flight, no answer is final.
   for (const pause of pauses()) {
-    if (acquires.end < Infinity || clock.monotonic() >= begun + ttl) break;
+    if (!acquires.isInFlight || clock.monotonic() >= begun + ttl) break;
     await tryRelease(pause);
-    if (acquires.end < Infinity) break;
+    if (!acquires.isInFlight) break;
     sleep = new Sleep(pause, 'idle');
     await sleep.over;
   }

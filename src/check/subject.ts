@@ -6,7 +6,7 @@ import { refusedLoginFirst } from '../base/errors/connection-errors.js';
 import { type Operation, reasonOf, StoreError } from '../base/errors/errors.js';
 import { withoutSecrets } from '../base/errors/hidden-secrets.js';
 import { TimeLimit, within } from '../base/time/time-limit.js';
-import { noAnswer } from '../requests/store-errors.js';
+import { noAnswer } from '../claim/store-errors.js';
 import type { LockStore } from '../store.js';
 import { type Duplicate, type ServerAccess, serverOf } from '../stores/shared/server-access.js';
 

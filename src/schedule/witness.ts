@@ -15,8 +15,7 @@
 import { randomUUID } from 'node:crypto';
 import { recordLock } from '../base/arguments/names.js';
 import { clock } from '../base/time/clock.js';
-import { doneToken } from '../base/token-format.js';
-import { LockRequest } from '../requests/request.js';
+import { StoreRecord } from '../claim/record.js';
 import type { Plan } from './plan.js';
 
 /** A store that answers within this many milliseconds has had no time for a failover. */
@@ -26,7 +25,7 @@ const recordLife = 3_600_000;
 
 /** Tracks until when a store may have lost locks unnoticed. All times are by the wall clock, as due times are. */
 export class Witness {
-  #record: LockRequest | undefined;
+  #record: StoreRecord | undefined;
   /** Until when the store may have lost data unnoticed. */
   #doubtUntil = -Infinity;
   #lastTaskAt = -Infinity;
@@ -69,8 +68,8 @@ export class Witness {
       if (await this.#record?.extend(ttl)) return;
       this.#record = undefined;
       const lock = { session, name: recordLock(name, 'backlog', randomUUID()) };
-      const record = new LockRequest(lock, doneToken, { ttl, timeout });
-      await record.writeRecord();
+      const record = new StoreRecord(lock, ttl, timeout);
+      await record.write();
       this.#record = record;
     } catch {
       // The request has published its failure as the event `store-error`.

@@ -50,7 +50,7 @@ const mostAbandoned = (store: LockStore) => (internalsOf(store).isSharded ? 3_00
  * How many attempts in a row may pass a background release. After an outage, each attempt that has failed needs such a
  * release. If these all went first, new attempts would fail for as long again.
  */
-const attemptsPerGiveBack = 4;
+const attemptsPerCleanUp = 4;
 
 /** While requests wait, the store's limit is read this often, in milliseconds, since the store may raise it. */
 const recheckAfter = 50;
@@ -68,7 +68,7 @@ export class Admission {
   readonly #lines: Record<Kind, Line<Entry>> = {
     repetition: new Line(),
     attempt: new Line(),
-    giveBack: new Line(),
+    cleanUp: new Line(),
   };
   readonly #lineLimit = new LineLimit();
   #turningAway: Promise<never> | undefined;
@@ -194,9 +194,9 @@ export class Admission {
 
   /** The line from which the next request is sent. Undefined if all lines are empty. */
   get #nextKind(): Kind | undefined {
-    const { repetition, attempt, giveBack } = this.#lines;
+    const { repetition, attempt, cleanUp } = this.#lines;
     if (repetition.first) return 'repetition';
-    if (giveBack.first && !(attempt.first && this.#mayPass > 0)) return 'giveBack';
+    if (cleanUp.first && !(attempt.first && this.#mayPass > 0)) return 'cleanUp';
     return attempt.first && 'attempt';
   }
 
@@ -215,7 +215,7 @@ export class Admission {
     else if (line.first && waited > caller.timeout * shareOfTimeout) {
       entry.reject(this.#notSent(`within ${waited} ms`));
     } else {
-      if (kind === 'giveBack') this.#mayPass = attemptsPerGiveBack;
+      if (kind === 'cleanUp') this.#mayPass = attemptsPerCleanUp;
       if (kind === 'attempt') this.#mayPass -= 1;
       entry.send();
     }
@@ -230,6 +230,6 @@ export class Admission {
 /**
  * - `attempt`: the first request for a lock.
  * - `repetition`: that request again, after it has failed. It goes first, since the lock may have been taken.
- * - `giveBack`: a release in the background, for which no caller waits.
+ * - `cleanUp`: a release in the background, for which no caller waits.
  */
-export type Kind = 'attempt' | 'repetition' | 'giveBack';
+export type Kind = 'attempt' | 'repetition' | 'cleanUp';

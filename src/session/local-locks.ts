@@ -16,7 +16,7 @@ export interface LocalLease {
 }
 
 /**
- * The queue of callers in this process for a lock, as far as the leases on that lock need it. `LeaseState` calls it.
+ * The queue of callers in this process for a lock, as far as the leases and claims on that lock need it.
  */
 export interface Successors {
   /**
@@ -31,6 +31,8 @@ export interface Successors {
    * @param after for how many milliseconds the store still keeps the lock taken.
    */
   leaseEnded(lease: LocalLease, release?: Promise<boolean>, after?: number): void;
+  /** The release of a grant that no caller has taken has just been sent. */
+  grantAbandoned(release: Promise<boolean>): void;
   /** Whether the first caller waits for leases of this process. It then has no place in the store's queue. */
   readonly isBlockedByLeases: boolean;
 }

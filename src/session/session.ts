@@ -25,7 +25,7 @@ export class Session {
   readonly store: LockStore;
   /** The leases of this process, and its callers that wait for a lock. */
   readonly locks: LocalLocks;
-  /** The failed requests of this process that may still hold a lock. */
+  /** The failed claims of this process that may still hold a lock. */
   readonly suspects = new Suspects();
   /** The work that may still take or release a lock, although no caller waits for it. */
   readonly background = new Background();
@@ -34,7 +34,9 @@ export class Session {
   readonly admission: Admission;
   readonly tries = new SharedTries();
   readonly groups: Groups;
-  readonly releaseLine = new ReleaseLine();
+  /** The clean-ups after failed requests. Their releases may hang, so all other clean-ups have a line of their own. */
+  readonly failedReleases = new ReleaseLine();
+  readonly healthyReleases = new ReleaseLine();
   readonly retries = new RetryThrottle();
 
   // These times are by the monotonic clock.

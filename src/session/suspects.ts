@@ -1,25 +1,21 @@
 /**
- * Keeps a call from being told "held" because of a failed request of its own process. `leftover.ts` says which requests
- * are suspects. After an outage, their next background release is seconds away, so a refused call releases them at once:
+ * Keeps a call from being told "held" because of a failed request of its own process. The claim of such a request is a
+ * *suspect* until the store has answered its release (`claim/clean-up.ts`). After an outage, the next release in the
+ * background is seconds away, so a refused call releases the suspects of its lock at once:
  *
- * - A try awaits the releases, and asks once more, all within its time limit (`try` in `request.ts`).
- * - A wait goes on meanwhile, and does not count the refusal as proof that the lock is held (`waiting/evidence.ts`). If
- *   it runs out while a lease of this process is a suspect, it ends with an error. Failed attempts do not count, or a
- *   lock that is really held would cause errors after each outage.
- * - With `waitForStore`, a call ends with an error instead of "held" if it is in doubt, or if any leftover of its lock
- *   is unreleased (`nullUnlessInDoubt` in `api/acquire.ts`).
- * - The attempt of `once` on its period releases no suspects. If it is in doubt, the call goes on with a try or a wait.
- * - Nor do the joint tries of `acquireAll`: after a refusal, the call takes one lock at a time. It also releases its own
- *   earlier attempts before it reports "held" (`api/all/later-lock.ts`).
- *
- * "After an outage" in docs/guarantees.md lists the cases in which a call is told "held" nevertheless.
+ * - A try awaits the releases, and asks once more, all within its time limit (`claim/attempt.ts`).
+ * - A wait goes on meanwhile, and does not count the refusal as proof that the lock is held (`waiting/evidence.ts`).
+ *   `outcomeOf` in `api/acquire.ts` decides whether a wait that runs out then ends with an error.
  */
 import type { TimerKind } from '../base/time/clock.js';
 
-/** A `Leftover` that has failed, and whose release the store has not answered. */
-export interface Unreleased {
-  readonly request: { readonly name: string; readonly phase: string };
+export interface Suspect {
+  readonly name: string;
+  /** Whether the claim had the lock when it ended. */
+  readonly wasGranted: boolean;
+  /** False if the store has refused the claim after all, or if its answer is not yet overdue. */
   readonly mayCauseRefusal: boolean;
+  /** Resolves to whether the release has freed the lock. */
   release(timer: TimerKind): Promise<boolean>;
 }
 
@@ -30,35 +26,35 @@ export interface Unreleased {
 const mostSuspects = 20;
 
 /** By name, oldest first. No set is empty. */
-type Registry = Map<string, Set<Unreleased>>;
+type Registry = Map<string, Set<Suspect>>;
 
 export class Suspects {
-  readonly #endedLeases: Registry = new Map();
-  readonly #failedAttempts: Registry = new Map();
+  readonly #granted: Registry = new Map();
+  readonly #unanswered: Registry = new Map();
   /** The releases that `release` has in flight. The callers of a lock share them. */
-  readonly #releases = new Map<Unreleased, Promise<boolean>>();
+  readonly #releases = new Map<Suspect, Promise<boolean>>();
 
-  add(suspect: Unreleased): void {
-    const { name } = suspect.request;
-    const registry = this.#registryOf(suspect);
-    registry.set(name, (registry.get(name) ?? new Set<Unreleased>()).add(suspect));
+  add(suspect: Suspect): void {
+    const { name, wasGranted } = suspect;
+    const registry = wasGranted ? this.#granted : this.#unanswered;
+    registry.set(name, (registry.get(name) ?? new Set<Suspect>()).add(suspect));
   }
 
-  delete(suspect: Unreleased): void {
-    const { name } = suspect.request;
-    const registry = this.#registryOf(suspect);
-    const suspects = registry.get(name);
-    if (suspects?.delete(suspect) && suspects.size === 0) registry.delete(name);
+  delete(suspect: Suspect): void {
+    for (const registry of [this.#granted, this.#unanswered]) {
+      const suspects = registry.get(suspect.name);
+      if (suspects?.delete(suspect) && suspects.size === 0) registry.delete(suspect.name);
+    }
   }
 
   /** Whether the lock has any suspect, even one that was just aborted, or that the store has refused after all. */
   has(name: string): boolean {
-    return this.#endedLeases.has(name) || this.#failedAttempts.has(name);
+    return this.#granted.has(name) || this.#unanswered.has(name);
   }
 
-  /** Whether a lease of this process may still hold the lock, because its release has failed. */
-  hasEndedLease(name: string): boolean {
-    return this.#endedLeases.has(name);
+  /** Whether this process has had the lock, and may still hold it because a request has failed. */
+  hasGranted(name: string): boolean {
+    return this.#granted.has(name);
   }
 
   /**
@@ -89,15 +85,11 @@ export class Suspects {
     });
   }
 
-  #registryOf({ request }: Unreleased): Registry {
-    return request.phase === 'granted' ? this.#endedLeases : this.#failedAttempts;
-  }
-
-  /** The suspects that are most likely to hold the lock. Ended leases come first. */
-  #likeliest(name: string): Unreleased[] {
-    const found: Unreleased[] = [];
+  /** The suspects that are most likely to hold the lock. Those that were granted come first. */
+  #likeliest(name: string): Suspect[] {
+    const found: Suspect[] = [];
     if (!this.has(name)) return found;
-    for (const registry of [this.#endedLeases, this.#failedAttempts]) {
+    for (const registry of [this.#granted, this.#unanswered]) {
       for (const suspect of registry.get(name) ?? []) {
         if (suspect.mayCauseRefusal && found.push(suspect) === mostSuspects) return found;
       }

@@ -34,16 +34,9 @@ export class Evidence {
     return this.#doubtedAt >= moment ? 'inDoubt' : 'unknown';
   }
 
-  /** Notes that a lease of this process keeps the lock taken until `end`. */
-  noteLease(end: Moment): void {
+  /** Notes that this process keeps the lock taken until `end`. */
+  noteHeld(end: Moment): void {
     this.#heldUntil = Math.max(this.#heldUntil, end);
-  }
-
-  /** Runs `work`, and ignores the leases that it notes. */
-  ignoringLeases(work: () => void): void {
-    const heldUntil = this.#heldUntil;
-    work();
-    this.#heldUntil = heldUntil;
   }
 
   /** After a pause of the process, earlier refusals no longer count, or an outage could be reported as "held". */

@@ -4,8 +4,8 @@
  */
 
 import type { Moment } from '../base/time/clock.js';
-import type { LockRequest } from '../requests/request.js';
-import { noAnswer } from '../requests/store-errors.js';
+import type { Claim } from '../claim/claim.js';
+import { noAnswer } from '../claim/store-errors.js';
 import type { Session } from '../session/session.js';
 import type { Waiter } from './waiter.js';
 
@@ -13,16 +13,16 @@ import type { Waiter } from './waiter.js';
  * Blames the store if it has been silent for most of the wait.
  *
  * @param grantedAt when the local queue last got a shared lease.
- * @param request the last request that the local queue has made for its first caller.
+ * @param claim the last claim that has asked alone.
  */
 export function whyUnserved(
   { store, admission }: Session,
   { since, options: { wait } }: Waiter,
   grantedAt: Moment,
-  request: LockRequest | undefined,
+  claim: Claim | undefined,
 ): Error {
   // Until a request is sent, it waits for admission, and the answers for other locks bring that nearer.
-  const sentAt = request?.isSent ? request.sentAt : Infinity;
+  const sentAt = claim?.isSent ? claim.sentAt : Infinity;
   // Not `now()`: while the event loop is blocked, the store's answers stay unread.
   const silence = since + wait - Math.max(grantedAt, Math.min(sentAt, admission.answeredAt));
   if (silence > wait / 2) return noAnswer(store, Math.min(silence, wait));

@@ -7,11 +7,12 @@ import { onAbort } from '../base/abort.js';
 import type { Linked } from '../base/line.js';
 import { Alarm } from '../base/time/alarm.js';
 import { clock, type Moment, now, oneLoopIteration } from '../base/time/clock.js';
-import { type AttemptOptions, LockAttempt, type Refusal } from '../lease/attempt.js';
+import type { Claim } from '../claim/claim.js';
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
 import { withdrawn } from '../session/admission.js';
 import type { Lock } from '../session/session.js';
+import type { Attempt } from '../store.js';
 
 /**
  * How long before the end of a wait the store is asked for the last time, at most, in milliseconds. Other libraries
@@ -32,13 +33,11 @@ export function wasPausedSince(start: Moment, { timeout }: ResolvedOptions): boo
 }
 
 /** The local queue, as a waiter knows it. */
-export interface Queue {
+interface Queue {
   /** The waiter's whole `wait` has passed. The queue must end the wait, or prolong it. */
   timedOut(waiter: Waiter): void;
   /** The wait has ended, with a lease, with null or with an error. */
   ended(waiter: Waiter): void;
-  /** Gives up the place that an attempt got, unless another caller uses it. Resolves to true if it is given up. */
-  leavePlaceOf(attempt: LockAttempt): Promise<boolean>;
 }
 
 export class Waiter implements Linked<Waiter> {
@@ -55,10 +54,11 @@ export class Waiter implements Linked<Waiter> {
    */
   readonly outcome: Promise<HeldLease | null>;
   readonly lock: Lock;
-  readonly queue: Queue;
-  lastAttempt: LockAttempt | undefined;
+  /** The claim that has last asked for this caller. */
+  claim: Claim | undefined;
   /** Whether the wait has run out after the lock was certainly held, and not just by a failed request of this process. */
   hasMetHolder = false;
+  readonly #queue: Queue;
   readonly #waitEnd: Alarm;
   readonly #stopListening: (() => void) | undefined;
   /** Until when the wait may be prolonged for a login of the store, by the monotonic clock. */
@@ -74,7 +74,7 @@ export class Waiter implements Linked<Waiter> {
     const { wait, signal } = options;
     this.lock = lock;
     this.options = options;
-    this.queue = queue;
+    this.#queue = queue;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, finalAskMargin);
     const { session } = lock;
     // A login also delays the waits that follow, such as the wait for the next lock of `acquireAll`.
@@ -98,19 +98,19 @@ export class Waiter implements Linked<Waiter> {
    * Makes one attempt, in the async context of the caller. Once sent, it goes on even if the caller stops waiting.
    *
    * Resolves to undefined if the process seems to have been paused during the attempt, so that it timed out or its
-   * lease has already expired. The caller then has to ask again. If that happens twice in a row, the store is too slow,
+   * grant has already expired. The caller then has to ask again. If that happens twice in a row, the store is too slow,
    * and the outcome stands.
    */
-  async ask(how?: AttemptOptions): Promise<HeldLease | Refusal | undefined> {
+  async ask(claim: Claim, patience?: number): Promise<Attempt | undefined> {
     const { options } = this;
-    const all = { ...how, wanted: this.since, isWanted: () => !this.#isOver };
     const start = now();
+    this.claim = claim;
     try {
-      this.lastAttempt = this.inContext(() => new LockAttempt(this.lock, options, all));
-      const outcome = await this.lastAttempt.answer;
+      const how = { patience, isWanted: () => !this.#isOver };
+      const answer = await this.inContext(() => claim.ask(how, options));
       if (now() - start < options.ttl / 2) this.#wasPaused = false;
-      if (!(outcome instanceof HeldLease) || outcome.held || this.#wasPaused) return outcome;
-      outcome.discard();
+      if (!answer.granted || claim.remaining > 0 || this.#wasPaused) return answer;
+      claim.abandon();
     } catch (error) {
       if (!wasPausedSince(start, options) || this.#wasPaused || error === withdrawn) throw error;
     }
@@ -129,14 +129,24 @@ export class Waiter implements Linked<Waiter> {
     return true;
   }
 
-  /** Returns false if the wait had ended before. */
-  resolve(lease: HeldLease | null): boolean {
-    return this.#end(() => this.#resolve(lease));
+  /** Ends the wait with a lease on the grant of `claim`. Returns false if the wait had ended before. */
+  take(claim: Claim): boolean {
+    return this.#end(() => {
+      try {
+        this.#resolve(this.inContext(() => HeldLease.take(claim, this.options, this.since)));
+      } catch (error) {
+        this.#reject(error);
+      }
+    });
   }
 
-  /** Returns false if the wait had ended before. */
-  reject(error: unknown): boolean {
-    return this.#end(() => this.#reject(error));
+  /** Ends the wait because the lock is still held. */
+  giveUp(): void {
+    this.#end(() => this.#resolve(null));
+  }
+
+  reject(error: unknown): void {
+    this.#end(() => this.#reject(error));
   }
 
   #end(settle: () => void): boolean {
@@ -144,7 +154,7 @@ export class Waiter implements Linked<Waiter> {
     this.#isOver = true;
     this.#waitEnd.cancel();
     this.#stopListening?.();
-    this.queue.ended(this);
+    this.#queue.ended(this);
     settle();
     return true;
   }

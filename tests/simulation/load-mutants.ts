@@ -10,9 +10,9 @@ export const loadMutants: readonly Mutant[] = [
   },
   {
     name: 'the repetition of an attempt ignores the limit on attempts',
-    file: 'requests/request.ts',
-    text: "if (this.isSent) return this.#sendWhenAdmitted('repetition', caller);",
-    replacement: 'if (this.isSent) return this.#sendAcquire();',
+    file: 'claim/attempt.ts',
+    text: "admission.enter('repetition', caller, acquire)",
+    replacement: 'acquire()',
   },
   {
     name: 'an attempt is sent after its caller has given up',

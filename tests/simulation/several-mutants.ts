@@ -17,7 +17,7 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll does not release the locks that it got before it failed',
     file: 'api/all/index.ts',
-    text: '    tries.giveBack(taken);\n',
+    text: '    tries.end(taken);\n',
     replacement: '',
   },
   {
@@ -28,9 +28,10 @@ export const severalMutants: readonly Mutant[] = [
   },
   {
     name: 'acquireAll keeps the locks behind a refusal',
-    file: 'waiting/pending-grant.ts',
-    text: "if (await this.runInAsyncScope(() => lease.releaseUnused())) this.#end('settled');",
-    replacement: '',
+    file: 'waiting/group.ts',
+    text: '    for (const { claim } of this.#members) claim.abandon();\n',
+    replacement:
+      "    for (const { claim } of this.#members) if (claim.state === 'granted') claim.take(() => {});\n",
   },
   {
     name: 'acquireAll keeps its abort listener',

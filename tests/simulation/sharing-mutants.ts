@@ -40,19 +40,19 @@ export const sharingMutants: readonly Mutant[] = [
   },
   {
     name: 'a shared request asks for an exclusive lock',
-    file: 'requests/request.ts',
+    file: 'claim/token-requests.ts',
     text: 'limit === 1 || !store.acquireShared',
     replacement: 'limit > 0 || !store.acquireShared',
   },
   {
     name: 'an exclusive request uses acquireShared',
-    file: 'requests/request.ts',
+    file: 'claim/token-requests.ts',
     text: 'limit === 1 || !store.acquireShared',
     replacement: '!store.acquireShared',
   },
   {
     name: 'a shared request allows one holder too many',
-    file: 'requests/request.ts',
+    file: 'claim/token-requests.ts',
     text: 'store.acquireShared(name, token, ttl, limit, patience)',
     replacement: 'store.acquireShared(name, token, ttl, limit + 1, patience)',
   },
@@ -71,8 +71,8 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'any lease of the process counts as "held", whatever the limit',
     file: 'waiting/local-queue.ts',
-    text: 'this.#isFull(limit + unreceived)',
-    replacement: 'this.#local.leases.length > 0',
+    text: 'this.#isFull(limit) ?',
+    replacement: 'this.#local.leases.length > 0 ?',
   },
   {
     name: 'a waiter sleeps on for the one before it, although it has another limit',
@@ -99,10 +99,10 @@ export const sharingMutants: readonly Mutant[] = [
     replacement: 'limit ?? 1',
   },
   {
-    name: 'a burst keeps a lease whose caller has left',
+    name: 'a burst keeps a grant whose caller has left',
     file: 'waiting/bursts.ts',
-    text: 'return caller.resolve(lease);',
-    replacement: 'caller.resolve(lease); return true;',
+    text: 'callers[index]?.take(claim);',
+    replacement: 'if (!callers[index]?.take(claim)) claim.take(() => {});',
   },
   {
     name: 'a burst serves its last caller first',
@@ -124,14 +124,15 @@ export const sharingMutants: readonly Mutant[] = [
   },
   {
     name: 'a burst keeps the grants behind a refusal',
-    file: 'waiting/pending-grant.ts',
-    text: "if (await this.runInAsyncScope(() => lease.releaseUnused())) this.#end('settled');",
-    replacement: '',
+    file: 'waiting/group.ts',
+    text: '    for (const { claim } of this.#members) claim.abandon();\n',
+    replacement:
+      "    for (const { claim } of this.#members) if (claim.state === 'granted') claim.take(() => {});\n",
   },
   {
     name: 'a burst ignores a refusal, and serves the callers behind it',
-    file: 'waiting/in-order.ts',
-    text: 'return whyNoLease(lease);',
+    file: 'waiting/group.ts',
+    text: "return attempt.dlockIsSkipped ? 'skipped' : 'refused';",
     replacement: 'continue;',
   },
 ];

@@ -10,9 +10,9 @@ export const waitingMutants: readonly Mutant[] = [
   },
   {
     name: 'a process that polls ignores how many are before it',
-    file: 'lease/attempt.ts',
-    text: 'return { ...answer, place: request };',
-    replacement: 'return { ...answer, ahead: undefined, place: request };',
+    file: 'claim/answers.ts',
+    text: 'placeFor, ahead, holder, dlockIsSkipped };',
+    replacement: 'placeFor, holder, dlockIsSkipped };',
   },
   {
     name: 'a process that polls sleeps through its turn',

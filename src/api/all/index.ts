@@ -6,6 +6,7 @@ import type { WithDurations } from '../../base/arguments/duration.js';
 import { forCaller } from '../../base/errors/caller-stacks.js';
 import type { StoreError } from '../../base/errors/errors.js';
 import { clock } from '../../base/time/clock.js';
+import { reportStoreError } from '../../claim/store-errors.js';
 import type { HeldLease } from '../../lease/lease.js';
 import {
   type AcquireOptions,
@@ -15,7 +16,6 @@ import {
   type ResolvedOptions,
   resolveOptions,
 } from '../../lease/options.js';
-import { reportStoreError } from '../../requests/store-errors.js';
 import { Session } from '../../session/session.js';
 import type { LockStore } from '../../store.js';
 import { acquireOrWait, timedOut } from '../acquire.js';
@@ -153,7 +153,7 @@ async function acquireInOrder({ session, names, options }: Wanted): Promise<Held
       const rest = { ...terms, wait: left() };
       const lease = await (taken.length === 0
         ? acquireOrWait(lock, rest, (first) => tries.sendBehind(first))
-        : acquireLaterLock(lock, rest, tries.inDoubt(name)));
+        : acquireLaterLock(lock, rest, tries.claimOf(name)));
       if (!lease) return name;
       keep(lease);
     }
@@ -165,7 +165,7 @@ async function acquireInOrder({ session, names, options }: Wanted): Promise<Held
     return new HeldLeases(taken.splice(0));
   } finally {
     stopListening?.();
-    tries.giveBack(taken);
+    tries.end(taken);
   }
 }
 

@@ -9,31 +9,28 @@
  * and leave the others alone.
  */
 
+import { publishAbandoned } from '../../base/events.js';
 import { type Moment, now } from '../../base/time/clock.js';
-import { LockAttempt, publishAbandoned } from '../../lease/attempt.js';
-import type { HeldLease } from '../../lease/lease.js';
+import { Claim } from '../../claim/claim.js';
+import { HeldLease } from '../../lease/lease.js';
 import type { ResolvedOptions } from '../../lease/options.js';
-import type { LockRequest } from '../../requests/request.js';
 import type { Session } from '../../session/session.js';
-import type { PreviousAttempt } from '../../store.js';
-import { takeInOrder } from '../../waiting/in-order.js';
-import { PendingGrant, stalledAfter } from '../../waiting/pending-grant.js';
+import type { Attempt } from '../../store.js';
+import { Group, longestHoldUp } from '../../waiting/group.js';
 import { wasPausedSince } from '../../waiting/waiter.js';
 import { withDeadline } from './deadline.js';
-
-type Try = { readonly attempt: LockAttempt; readonly grant: PendingGrant };
 
 /** The tries of one call. */
 export class JointTries {
   readonly #session: Session;
   readonly #names: readonly string[];
   readonly #options: ResolvedOptions;
-  /** The last group of tries, by name. */
-  #tries = new Map<string, Try>();
+  /** The last group of tries. */
+  #group: Group | undefined;
   /** When that group was sent. Undefined once it has been read. */
   #sentAt: Moment | undefined;
-  /** The attempt on the first lock, if tries are chained behind it. */
-  #first: LockRequest | undefined;
+  /** The claim on the first lock, if tries are chained behind it. */
+  #first: Claim | undefined;
   /** Whether the caller takes its remaining locks one at a time. */
   #isSerial = false;
 
@@ -49,7 +46,7 @@ export class JointTries {
 
   get #mayChain(): boolean {
     if (this.#options.limit > 1) return false;
-    // `giveBack` may release all the locks at once, so they must fit into the client's queue.
+    // `end` may release all the locks at once, so they must fit into the client's queue.
     if (this.#names.length > this.#shareOfQueue) return false;
     return this.#session.groups.mayChain;
   }
@@ -59,13 +56,13 @@ export class JointTries {
   }
 
   /** Chains tries behind the attempt on the first lock, if that has just been sent. */
-  sendBehind({ request }: LockAttempt): void {
-    if (!request.isSent || !this.#startsWithChain) return;
+  sendBehind(first: Claim): void {
+    if (!first.isSent || !this.#startsWithChain) return;
     // These tries count as a group only once they are read. Until then, other calls see them only as attempts in flight.
     const names = this.#namesFrom(1, this.#session.admission.spare(this.#shareOfQueue));
     if (names.length === 0) return;
-    this.#first = request;
-    this.#send(names, request);
+    this.#first = first;
+    this.#send(names, first);
   }
 
   /**
@@ -90,81 +87,72 @@ export class JointTries {
     return names.slice(from, end);
   }
 
-  #send(names: readonly string[], first?: PreviousAttempt): void {
+  #send(names: readonly string[], first?: Claim): void {
     const start = now();
     this.#sentAt = start;
-    this.#tries = new Map();
+    this.#group = new Group(this.#session);
     const isChained = this.#mayChain;
     let previous = first;
     for (const name of names) {
-      const tried = this.#try(name, start, previous);
-      this.#tries.set(name, tried);
-      if (isChained) previous = tried.attempt.request;
+      const claim = new Claim({ session: this.#session, name }, this.#options);
+      this.#group.add(claim, this.#try(claim, start, previous));
+      if (isChained) previous = claim;
     }
   }
 
-  #try(name: string, start: Moment, before: PreviousAttempt | undefined): Try {
-    // A copy, or each lease would keep the requests of all earlier ones in memory.
+  /** Resolves to undefined if the caller has to ask again. */
+  #try(claim: Claim, start: Moment, before: Claim | undefined): Promise<Attempt | undefined> {
     const previous = before && { name: before.name, token: before.token };
     const { signal, timeout } = this.#options;
     // After an abort, only an attempt that knows of it counts as a suspect.
-    const how = previous && { previous, signal };
-    const attempt = new LockAttempt({ session: this.#session, name }, this.#options, how);
-    const answer = attempt.answer.catch((error) => {
-      // A proxy may reject just the chain, in words that the store does not know. The caller then asks again.
+    return claim.ask(previous && { previous, signal }).catch((error) => {
+      // A proxy may reject just the chain, in words that the store does not know.
       const mayBeRejected = previous && !signal?.aborted && now() - start < timeout / 2;
       if (mayBeRejected) this.#session.groups.pauseChains();
       if (mayBeRejected || wasPausedSince(start, this.#options)) return undefined;
       throw error;
     });
-    return { attempt, grant: new PendingGrant(this.#session, answer) };
   }
 
   /**
-   * Passes the leases to `keep`, up to the first refusal. The others are released: a caller that kept them while it
-   * waits for an earlier lock could deadlock. After `wait` milliseconds, a stalled answer is no longer awaited.
+   * Passes the leases to `keep`, up to the first refusal. The other claims are abandoned: a caller that kept their locks
+   * while it waits for an earlier one could deadlock. After `wait` milliseconds, a slow answer is no longer awaited.
    */
   async read(wait: number, keep: (lease: HeldLease) => void): Promise<void> {
     const { signal } = this.#options;
+    const group = this.#group as Group;
     const start = this.#sentAt as Moment;
     this.#sentAt = undefined;
-    const grants = [...this.#tries.values()].map(({ grant }) => grant);
     let kept = 0;
-    const take = (lease: HeldLease) => {
-      keep(lease);
+    const take = (claim: Claim) => {
+      keep(HeldLease.take(claim, this.#options));
       kept += 1;
-      return true;
     };
     try {
-      const read = (end: Promise<void>) => takeInOrder(this.#session, grants, take, end);
-      const outcome = await withDeadline(Math.max(wait, stalledAfter), signal, read);
+      const ms = Math.max(wait, longestHoldUp);
+      const outcome = await withDeadline(ms, signal, (end) => group.read(take, end));
       if (outcome !== 'skipped') this.#isSerial = outcome !== 'granted';
-      else if (kept > 0 || this.#first?.phase === 'granted') this.#session.groups.pauseChains();
+      else if (kept > 0 || this.#first?.state === 'leased') this.#session.groups.pauseChains();
     } catch (error) {
-      const names = [...this.#tries.keys()];
-      const name = (names[kept] ?? names.at(-1)) as string;
-      publishAbandoned(name, this.#options, start, signal?.aborted ? 'abort' : 'store-error');
+      const claim = (group.claims[kept] ?? group.claims.at(-1)) as Claim;
+      publishAbandoned(claim, start, signal?.aborted ? 'abort' : 'store-error');
       throw error;
     }
   }
 
-  /**
-   * For the end of the call: releases the leases that it does not return, and the tries that it has not read.
-   *
-   * `discard` sends only a few releases at a time. The chain of the next call would overtake them, and be refused.
-   */
-  giveBack(leases: readonly HeldLease[]): void {
-    if (this.#sentAt !== undefined) for (const { grant } of this.#tries.values()) grant.release();
-    for (const lease of leases) {
-      lease.onLost(undefined);
-      if (this.#startsWithChain) this.#session.background.add(lease.releaseUnused());
-      else lease.discard();
-    }
+  /** The claim with which the last group has tried that lock. */
+  claimOf(name: string): Claim | undefined {
+    return this.#group?.claims.find((claim) => claim.name === name);
   }
 
-  /** The try of that lock, if it was given up and may still hold the lock. */
-  inDoubt(name: string): LockAttempt | undefined {
-    const { attempt, grant } = this.#tries.get(name) ?? {};
-    return grant?.mayHoldLock ? attempt : undefined;
+  /** For the end of the call: abandons the tries that it has not read, and releases the leases that it does not return. */
+  end(leases: readonly HeldLease[]): void {
+    this.#group?.abandon();
+    for (const lease of leases) {
+      lease.onLost(undefined);
+      // The chain of the next call would overtake releases that wait in line, and be refused.
+      if (this.#startsWithChain) this.#session.background.add(lease.releaseUnused());
+      else lease.releaseUnusedInLine();
+    }
   }
 }

@@ -9,7 +9,7 @@
 import { clock } from '../../base/time/clock.js';
 import { spread } from '../../base/time/pauses.js';
 import { foreignHolder } from '../../base/token-format.js';
-import type { Refusal } from '../../lease/attempt.js';
+import type { Refusal } from '../../claim/answers.js';
 import type { Session } from '../../session/session.js';
 import type { PollingBackoff } from './polling-backoff.js';
 

@@ -5,7 +5,7 @@
  */
 import { clock } from '../../base/time/clock.js';
 import { spread } from '../../base/time/pauses.js';
-import type { Refusal } from '../../lease/attempt.js';
+import type { Refusal } from '../../claim/answers.js';
 
 /** The shortest and longest pause between two polls. */
 const shortestPoll = 25;

@@ -8,7 +8,7 @@
 import { clock } from '../../base/time/clock.js';
 import { growingPauses, spread } from '../../base/time/pauses.js';
 import { Sleep } from '../../base/time/sleep.js';
-import type { Refusal } from '../../lease/attempt.js';
+import type { Refusal } from '../../claim/answers.js';
 import type { Lock } from '../../session/session.js';
 import type { News } from '../../store.js';
 import { Approach } from './approach.js';
@@ -113,10 +113,10 @@ export class WakeUps {
    * Sleeps after a refusal, until a notification, `retryAfter` or `askBy`, and not for so long that the place is
    * lost.
    */
-  async sleepRefused(refusal: Refusal, askBy: number): Promise<void> {
-    const { retryAfter = Infinity, place } = refusal;
+  async sleepRefused(refusal: Refusal, isQueued: boolean, askBy: number): Promise<void> {
+    const { retryAfter = Infinity } = refusal;
     this.#backoff.refused(refusal);
-    this.#isQueued = place !== undefined;
+    this.#isQueued = isQueued;
     this.#openWatch();
     const present = clock.monotonic();
     const last = askBy > present ? askBy - present : Infinity;
@@ -166,12 +166,12 @@ export class WakeUps {
   }
 
   #longestSleep(refusal: Refusal): number {
-    const { place, placeFor = 0, ahead } = refusal;
-    if (place && ahead !== undefined) {
+    const { placeFor = 0, ahead } = refusal;
+    if (this.#isQueued && ahead !== undefined) {
       return Math.min(placeFor * shareOfPlace, this.#approach.pause(ahead));
     }
     if (this.#mode !== 'watching') return this.#backoff.pollPause();
-    const longest = spread(place ? placeFor * shareOfPlace : longestSleep);
+    const longest = spread(this.#isQueued ? placeFor * shareOfPlace : longestSleep);
     // Behind another library's holder, only the first two places poll, so that later ones do not overtake them. Later
     // places have a longer `placeFor`.
     if (placeFor > watchingPatience) return longest;

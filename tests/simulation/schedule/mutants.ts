@@ -276,8 +276,9 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'the record of an attempt is released before it is written',
     file: 'schedule/records.ts',
-    text: 'return record.writeRecord();',
-    replacement: 'return record.release().then(() => record.writeRecord());',
+    text: 'return record.write();',
+    replacement:
+      'return record.session.store.release(record.name, record.token).then(() => record.write());',
   },
   {
     name: 'the mark of a run is released before it is written',

@@ -199,7 +199,8 @@ describe('waiting for several locks', () => {
     const { error, after } = await failure(acquireAll(store, ['a', 'b'], { wait: 1_000 }));
     assert.ok(error instanceof StoreError);
     assert.equal(error.lock, 'b');
-    assert.ok(after <= 1_000 + 5_002, `${after}`);
+    // The last try begins once the wait's own attempt has stalled.
+    assert.ok(after <= 1_000 + 250 + 5_002, `${after}`);
   });
 
   test('a store that never answers is awaited for no longer than `wait`', async () => {

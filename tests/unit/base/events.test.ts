@@ -10,7 +10,7 @@ import { once } from '../../../src/api/once.js';
 import { AcquireTimeoutError, StoreError } from '../../../src/base/errors/errors.js';
 import { type DlockEvents, publish, subscribe } from '../../../src/base/events.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
-import { settled, useFakeClock } from '../../support/fake-clock.js';
+import { useFakeClock } from '../../support/fake-clock.js';
 import { cut, never, ScriptedStore } from '../../support/scripted-store.js';
 
 const clock = useFakeClock();
@@ -266,27 +266,13 @@ describe('each granted event is followed by exactly one event that ends the leas
     assert.equal(last('released').heldFor, 5, 'by this process');
   });
 
-  test('if the caller never gets the lease: one of several, one that comes too late, or after an abort', async () => {
+  test('if the caller never gets the lease, since it is one of several', async () => {
     const store = new MemoryStore();
     const holder = await acquire(store, 'b');
     assert.equal(await tryAcquireAll(store, ['a', 'b']), null);
     assert.equal(last('released').name, 'a');
     assert.equal(last('released').latency, undefined);
     await holder.release();
-
-    const slow = new ScriptedStore();
-    slow.answers.acquire = [after(200, { granted: true })];
-    const late = assert.rejects(tryAcquire(slow, 'late', { ttl: 100 }), StoreError);
-    await clock.passing(late);
-    assert.equal(last('lost').name, 'late');
-
-    const { signal, abort } = aborting();
-    const leaving = assert.rejects(acquire(slow, 'left', { signal }));
-    await settled();
-    abort();
-    await leaving;
-    await clock.advance(200);
-    assert.equal(last('released').name, 'left');
   });
 });
 

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/time/clock.js';
+import { storeErrorOf } from '../../../src/claim/store-errors.js';
 import { StoreRetry } from '../../../src/cli/store-retry.js';
 import { isTransient } from '../../../src/cli/transient-errors.js';
 import { tryAcquire } from '../../../src/index.js';
-import { storeErrorOf } from '../../../src/requests/store-errors.js';
 import type { Json } from '../../../src/stores/etcd/answers.js';
 import { Gateway } from '../../../src/stores/etcd/gateway.js';
 import { EtcdStore } from '../../../src/stores/etcd/index.js';

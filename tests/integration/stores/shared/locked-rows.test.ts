@@ -7,7 +7,7 @@ import { MysqlStore } from 'dlock-js/mysql';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { Pool } from 'pg';
 import { periodLock } from '../../../../src/base/arguments/names.js';
-import { LockRequest } from '../../../../src/requests/request.js';
+import { Claim } from '../../../../src/claim/claim.js';
 import { lockOf } from '../../../../src/session/session.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { openDatabase } from '../../../support/mysql.js';
@@ -104,20 +104,16 @@ describe('while a transaction has locked the rows of periods', { concurrency: tr
       });
     }
 
-    test(`${kind}: other locks work while several failed attempts are given back`, {
+    test(`${kind}: other locks work while the releases of several abandoned claims hang`, {
       timeout: 45_000,
     }, async (t) => {
       await using database = await open();
       await hangInTransaction(database, ['import']);
       const store = database.storeWith(2, '5m');
       const releases = t.mock.method(store, 'release').mock;
-      const lock = { store, name: periodLock('import', 'today') };
-      for (const token of ['first', 'second']) {
-        new LockRequest(lockOf(store, lock.name), token, {
-          ttl: 1_000,
-          timeout: 300_000,
-        }).giveBack();
-      }
+      const lock = lockOf(store, periodLock('import', 'today'));
+      const terms = { ttl: 1_000, timeout: 300_000, limit: 1 };
+      for (let count = 0; count < 2; count++) Claim.heir(lock, terms, 1_000).abandon();
       await eventually('both are sent', () => releases.callCount() === 2);
       assert.equal(await (await acquire(store, 'other')).release(), true);
       await database.query('ROLLBACK', []);

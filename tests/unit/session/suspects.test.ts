@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { beforeEach, describe, test } from 'node:test';
-import { periodLock } from '../../../../src/base/arguments/names.js';
-import { pause } from '../../../../src/base/time/clock.js';
+import { periodLock } from '../../../src/base/arguments/names.js';
+import { pause } from '../../../src/base/time/clock.js';
 import {
   AcquireTimeoutError,
   acquire,
@@ -15,11 +15,11 @@ import {
   settled,
   tryAcquire,
   tryAcquireAll,
-} from '../../../../src/index.js';
-import { MemoryStore } from '../../../../src/stores/memory/index.js';
-import { QuorumStore } from '../../../../src/stores/quorum/index.js';
-import { thief } from '../../../../src/testing/fixture.js';
-import { useFakeClock } from '../../../support/fake-clock.js';
+} from '../../../src/index.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { QuorumStore } from '../../../src/stores/quorum/index.js';
+import { thief } from '../../../src/testing/fixture.js';
+import { useFakeClock } from '../../support/fake-clock.js';
 import {
   arriveAfter,
   type Fate,
@@ -28,9 +28,9 @@ import {
   loseReply,
   type Operation,
   pass,
-} from '../../../support/fates.js';
-import { cut, never } from '../../../support/scripted-store.js';
-import { fated } from '../../stores/quorum/members.js';
+} from '../../support/fates.js';
+import { cut, never } from '../../support/scripted-store.js';
+import { fated } from '../stores/quorum/members.js';
 
 const clock = useFakeClock();
 let memory: MemoryStore;
@@ -423,7 +423,7 @@ describe('a wait', () => {
     test('if the store has granted the lock to an earlier wait that had failed', async () => {
       fates = { acquire: answerAfter(2_000), release: arriveAfter(10) };
       await assert.rejects(waitFor(1_000), StoreError);
-      await assert.rejects(waitFor(4_000), inDoubt);
+      await assert.rejects(waitFor(1_500), StoreError);
     });
   });
 

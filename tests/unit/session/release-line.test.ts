@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { beforeEach, test } from 'node:test';
-import { type LockStore, settled, tryAcquire } from '../../../../src/index.js';
-import { MemoryStore } from '../../../../src/stores/memory/index.js';
-import { isFree } from '../../../../src/testing/fixture.js';
-import { useFakeClock } from '../../../support/fake-clock.js';
-import { type Fate, fail, hang, pass, replyAfter } from '../../../support/fates.js';
-import { collectGarbage } from '../../../support/gc.js';
+import { type LockStore, settled, tryAcquire, tryAcquireAll } from '../../../src/index.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { isFree, thief } from '../../../src/testing/fixture.js';
+import { useFakeClock } from '../../support/fake-clock.js';
+import { type Fate, fail, hang, pass, replyAfter } from '../../support/fates.js';
+import { collectGarbage } from '../../support/gc.js';
 
 const clock = useFakeClock();
 let memory: MemoryStore;
@@ -75,22 +75,26 @@ test('an aborted try frees its lock within half a second, whenever the line has 
   for (const name of namesLike('x', 120)) assert.ok(await isFree(memory, name), name);
 });
 
-test('at most 20 releases pass the line at a time', async () => {
-  await fillLine();
-  fates.release = hang;
-  await abortTries(namesLike('answered', 50));
-  assert.equal(releases.length, 20);
-});
-
-test('the release for an attempt that was answered too late does not pass the line', async () => {
+test('a grant that comes after its timeout is released at once', async () => {
   await fillLine();
   fates.acquire = replyAfter(5_500);
   await clock.passing(assert.rejects(tryAcquire(store, 'x')));
-  await clock.advance(1_500);
-  assert.deepEqual(releases, []);
+  await clock.advance(500);
+  assert.deepEqual(releases, ['x']);
 });
 
-test('no release passes a line that moves', async () => {
+test('the locks of a refused tryAcquireAll are released 20 at a time, while the releases after failures hang', async () => {
+  await fillLine();
+  await memory.acquire('z', thief, 600_000);
+  fates.release = replyAfter(100);
+  assert.equal(await clock.passing(tryAcquireAll(store, [...namesLike('x', 50), 'z'])), null);
+  await clock.advance(50);
+  assert.equal(releases.length, 20);
+  await clock.advance(200);
+  assert.equal(releases.length, 50);
+});
+
+test('an aborted try sends two releases at most', async () => {
   fates.release = replyAfter(10);
   await abortTries(namesLike('x', 200));
   await clock.passing(settled(store));
@@ -117,7 +121,7 @@ test('a line that stays full does not keep the requests that it has released', a
   await clock.passing(settled(store));
 });
 
-test('the release for a failed attempt does not pass the line', async () => {
+test('the release for a failed attempt waits in line', async () => {
   await fillLine();
   fates.acquire = fail;
   await clock.passing(assert.rejects(tryAcquire(store, 'x')));

@@ -48,3 +48,8 @@ export function storeErrorOf(name: string, operation: Operation, cause: unknown)
   const message = `The store failed to ${operation} ${lockNamed(name)}: ${reason}`;
   return new StoreError(message, { cause, lock: partsOf(name).lock, operation });
 }
+
+/** The cause for a grant that came too late. It quotes the ttl, for callers who gave seconds by mistake. */
+export function tooLate(ttl: number): Error {
+  return new Error(`the answer came only after its ttl of ${ttl} milliseconds`);
+}
