@@ -1,6 +1,7 @@
 /** Reads the options of a Redis client, and duplicates it. */
+
+import { IoredisStore } from '../../stores/redis/clients/ioredis.js';
 import { RedisStore } from '../../stores/redis/index.js';
-import { IoredisStore } from '../../stores/redis/ioredis.js';
 import { libraryOf } from '../../stores/shared/clients.js';
 import type { ServerAccess } from '../../stores/shared/server-access.js';
 import { where } from '../findings.js';

@@ -11,8 +11,9 @@ import {
   type LockStatus,
 } from '../shared/inspect.js';
 import { runExclusive } from '../shared/keyed-mutex.js';
-import type { MemcacheClient } from './exchange.js';
-import { addressOf, Items } from './items.js';
+import type { MemcacheClient } from './client/exchange.js';
+import { addressOf } from './client/servers.js';
+import { Items } from './items.js';
 import { lockKey, ownerKey, queueKey } from './keys.js';
 import { idOf, readSnapshot } from './snapshot.js';
 

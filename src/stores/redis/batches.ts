@@ -1,42 +1,29 @@
 /** Sends the requests of several callers as one script, and passes its outcome on to each. */
-import { types } from 'node:util';
 import { outsideCallers } from '../../base/context.js';
+import type { Script } from './lua/script.js';
+import { batchShareScript } from './lua/waiting.js';
 import type { Batch, Caller } from './outbox.js';
-import { batchReleaseScript, batchShareScript, extendScript, type Script } from './scripts.js';
 import { isAboutKeys, isErrorReply, isTemporary, type ScriptSender } from './sender.js';
 
-export function extensionBatch(sender: ScriptSender): Batch {
-  return { key: '', send: (callers) => sendForSeveralLocks(sender, extendScript, callers) };
+export function extensionBatch(sender: ScriptSender, script: Script): Batch {
+  return { key: '', send: (callers) => sendForSeveralLocks(sender, script, callers) };
 }
 
-export function releaseBatch(sender: ScriptSender): Batch {
+export function releaseBatch(sender: ScriptSender, script: Script): Batch {
   return {
     key: '',
     send(callers) {
       const keyLength = Buffer.byteLength(`${callers[0].request.keys[0]}`);
-      return sendForSeveralLocks(sender, batchReleaseScript, callers, `${keyLength}`);
+      return sendForSeveralLocks(sender, script, callers, `${keyLength}`);
     },
   };
-}
-
-/**
- * Whether this is a client of node-redis or ioredis as its library has made it. A command function, a Proxy, a facade or
- * a subclass may choose a database by the caller's async context.
- */
-export function isUnwrapped(client: object): boolean {
-  let evals = 0;
-  for (let part = client; part; part = Object.getPrototypeOf(part)) {
-    if (types.isProxy(part)) return false;
-    if (Object.hasOwn(part, 'eval')) evals += 1;
-  }
-  return evals === 1 && 'emit' in client;
 }
 
 /**
  * For attempts on one shared lock that differ only in their tokens. Attempts on different locks never share a script: a
  * proxy that routes a script by its first key would grant the other locks twice.
  *
- * @param terms the arguments of `acquireScript` behind the token.
+ * @param terms the arguments of `waitScript` behind the token.
  */
 export function sharingBatch(sender: ScriptSender, keys: string[], terms: string[]): Batch {
   return {

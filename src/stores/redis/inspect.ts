@@ -13,7 +13,7 @@ import {
   pageSize,
 } from '../shared/inspect.js';
 import { fenceKey, holdersKey, queueKeys } from './keys.js';
-import { basics } from './lua-fragments.js';
+import { basics } from './lua/queue.js';
 
 /** A client of node-redis: for a server, a cluster or sentinels. `sendCommand` has different parameters in each. */
 export interface CommandClient {

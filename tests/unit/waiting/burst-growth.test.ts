@@ -5,7 +5,7 @@ import { pause } from '../../../src/base/time/clock.js';
 import { type LockStore, locked } from '../../../src/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { QuorumStore } from '../../../src/stores/quorum/index.js';
-import { poolCapacity } from '../../../src/stores/redis/capacity.js';
+import { poolCapacity } from '../../../src/stores/redis/clients/capacity.js';
 import { answeredAfter, DistantStore } from '../../support/distant-store.js';
 import { useFakeClock } from '../../support/fake-clock.js';
 

@@ -24,11 +24,17 @@ import {
 import { MemcacheStore } from '../../../../src/stores/memcache/index.js';
 import { MysqlStore } from '../../../../src/stores/mysql/index.js';
 import { PostgresStore } from '../../../../src/stores/postgres/index.js';
-import { GlideStore } from '../../../../src/stores/redis/glide.js';
+import { GlideStore } from '../../../../src/stores/redis/clients/glide.js';
+import { IoredisStore } from '../../../../src/stores/redis/clients/ioredis.js';
 import { RedisStore } from '../../../../src/stores/redis/index.js';
-import { IoredisStore } from '../../../../src/stores/redis/ioredis.js';
 
-const stores = { RedisStore, IoredisStore, GlideStore, MemcacheStore, MysqlStore };
+const stores: Record<string, new (client: never) => unknown> = {
+  RedisStore,
+  IoredisStore,
+  GlideStore,
+  MemcacheStore,
+  MysqlStore,
+};
 type StoreName = keyof typeof stores;
 
 const rootNodes = [{ url: 'redis://127.0.0.1:1' }];

@@ -10,9 +10,9 @@ import { FileStore } from '../../../../src/stores/file/index.js';
 import { MemcacheStore } from '../../../../src/stores/memcache/index.js';
 import { MemoryStore } from '../../../../src/stores/memory/index.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
-import { GlideStore } from '../../../../src/stores/redis/glide.js';
+import { GlideStore } from '../../../../src/stores/redis/clients/glide.js';
+import { IoredisStore } from '../../../../src/stores/redis/clients/ioredis.js';
 import { RedisStore } from '../../../../src/stores/redis/index.js';
-import { IoredisStore } from '../../../../src/stores/redis/ioredis.js';
 
 type Create = (options?: object) => LockStore;
 

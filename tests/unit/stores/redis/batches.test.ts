@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { extensionBatch, sharingBatch } from '../../../../src/stores/redis/batches.js';
+import { script } from '../../../../src/stores/redis/lua/script.js';
 import { type Batch, Outbox } from '../../../../src/stores/redis/outbox.js';
 import type { ScriptSender } from '../../../../src/stores/redis/sender.js';
 
@@ -20,7 +21,14 @@ function outcomes(batch: Batch, answersAlone: unknown[], isRelease = false): Pro
 const alone = ['sent alone', 'sent alone'];
 
 /** The answers to two requests whose batch gets this reply. */
-const answersTo = (reply: unknown) => outcomes(extensionBatch(replying(async () => reply)), alone);
+const answersTo = (reply: unknown) =>
+  outcomes(
+    extensionBatch(
+      replying(async () => reply),
+      script(''),
+    ),
+    alone,
+  );
 
 test('a request that the batch has not carried out is sent alone', async () => {
   assert.deepEqual(await answersTo([0, 1]), ['sent alone', 1]);
@@ -42,7 +50,7 @@ test('a value that merely converts to 1 does not confirm a request', async () =>
 /** What two releases get, whose batch fails with this error reply, and which get a no and a yes when sent alone. */
 function outcomesAfter(message: string, isRelease = true): Promise<unknown[]> {
   const sender = replying(() => Promise.reject(new Error(message)));
-  return outcomes(extensionBatch(sender), [0, 1], isRelease);
+  return outcomes(extensionBatch(sender, script('')), [0, 1], isRelease);
 }
 
 test('a no does not count if a proxy may have passed the batch on before its error', async () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../../src/base/time/clock.js';
-import { GlideStore } from '../../../../src/stores/redis/glide.js';
+import { GlideStore } from '../../../../src/stores/redis/clients/glide.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 
 const timeoutError = () => Object.assign(new Error('timed out'), { name: 'TimeoutError' });

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { createClient } from 'redis';
 import { pause, useClock } from '../../../../src/base/time/clock.js';
-import { accessByFunction } from '../../../../src/stores/redis/command-function.js';
+import { accessByFunction } from '../../../../src/stores/redis/clients/command-function.js';
 import { RedisStore } from '../../../../src/stores/redis/index.js';
-import { tryScript } from '../../../../src/stores/redis/scripts.js';
+import { script } from '../../../../src/stores/redis/lua/script.js';
 import { ScriptSender } from '../../../../src/stores/redis/sender.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 
@@ -84,7 +84,7 @@ test('a moving slot is noticed, whichever of its errors ioredis reports last', a
       accessByFunction(() => Promise.reject(error)),
       60_000,
     );
-    await assert.rejects(sender.send(tryScript, [], [], 0));
+    await assert.rejects(sender.send(script(' return 7'), [], [], 0));
     assert.equal(sender.isSlotMoving, true, last);
   }
 });
@@ -100,7 +100,7 @@ test('a server that has become a replica is abandoned, whatever its version', as
       reconnections ? 7 : Promise.reject(new Error(words)),
     );
     const sender = new ScriptSender({ ...access, reconnect: async () => reconnections++ }, 60_000);
-    assert.equal(await sender.send(tryScript, [], []), 7, words);
+    assert.equal(await sender.send(script(' return 7'), [], []), 7, words);
   }
 });
 

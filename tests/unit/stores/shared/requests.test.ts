@@ -12,8 +12,8 @@ import { FileStore } from '../../../../src/stores/file/index.js';
 import { MemcacheStore } from '../../../../src/stores/memcache/index.js';
 import { MemoryStore } from '../../../../src/stores/memory/index.js';
 import { QuorumStore } from '../../../../src/stores/quorum/index.js';
+import { IoredisStore } from '../../../../src/stores/redis/clients/ioredis.js';
 import { RedisStore } from '../../../../src/stores/redis/index.js';
-import { IoredisStore } from '../../../../src/stores/redis/ioredis.js';
 
 const directory = await mkdtemp(join(tmpdir(), 'dlock-requests-'));
 after(() => rm(directory, { recursive: true }));

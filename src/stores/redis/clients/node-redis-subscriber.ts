@@ -1,7 +1,8 @@
 /** Opens the connection on which a store of node-redis receives its wake-ups. */
+
+import type { SubscriberConnection, SubscriberEvents } from '../subscriber.js';
 import { failoverOf } from './node-redis-failover.js';
 import { onEnd, onReady } from './reconnections.js';
-import type { SubscriberConnection, SubscriberEvents } from './subscriber.js';
 
 /** The part of a duplicate client that the store needs for its subscriptions. */
 export interface RedisSubscriberClient {

@@ -1,18 +1,26 @@
 /** What the locks need from a Redis client, the same for every library. */
-import type { OnBreak } from '../../base/breaks.js';
+import { types } from 'node:util';
+import type { OnBreak } from '../../../base/breaks.js';
+import type { Script } from '../lua/script.js';
+import type { OpenSubscriber } from '../subscriber.js';
 import type { Capacity } from './capacity.js';
-import type { Script } from './scripts.js';
-import type { OpenSubscriber } from './subscriber.js';
 
 /** Runs a script by `EVAL`, or by `EVALSHA` if `script` is its SHA-1. */
 export type Evaluate = (script: string, keys: string[], args: string[]) => Promise<unknown>;
 
+/**
+ * Where the client sends its commands.
+ *
+ * - `server`: to one server, over one connection.
+ * - `pool`: to one server, over connections whose commands can overtake each other.
+ * - `primary`: to the present primary, over one connection. The subscriber may be connected to another server.
+ * - `cluster`: to the node that has the key.
+ * - `function`: anywhere. A command function may also choose the database by the async context of its caller.
+ */
+export type Topology = 'server' | 'pool' | 'primary' | 'cluster' | 'function';
+
 export interface RedisAccess {
-  /**
-   * The client or the function that the store was given.
-   *
-   * @internal
-   */
+  /** The client or the function that the store was given. */
   readonly client: object;
   readonly evaluate: Evaluate;
   /** Runs a script by its SHA-1. Without this member, every request sends the full text of its script. */
@@ -21,14 +29,7 @@ export interface RedisAccess {
   readonly capacity: Capacity;
   /** How many bytes the client writes in one turn of the event loop. Absent if it has no such limit. */
   readonly bytesPerTurn?: () => number;
-  /** Whether the subscriber and the scripts always use the same server, so not in a cluster or behind Sentinel. */
-  readonly hasOneServer: boolean;
-  /** True for a client of a cluster, and for a command function, since the store cannot see where that sends. */
-  readonly mayBeCluster?: boolean;
-  /** True for a pool, whose commands can overtake each other. */
-  readonly isPool?: boolean;
-  /** True for a command function, which may choose the database by the async context of its caller. */
-  readonly dependsOnCaller?: boolean;
+  readonly topology: Topology;
   /** Makes a script select its database, because the client may be in another one without knowing it. */
   inOwnDatabase?(script: Script): Script;
   /**
@@ -48,4 +49,28 @@ export interface RedisAccess {
   readonly onBreak?: OnBreak;
   /** False if the client has no connection to the server; undefined if it does not tell. */
   isConnected(): boolean | undefined;
+}
+
+/** Whether the subscriber and all scripts use the same server. */
+export const hasOneServer = ({ topology }: RedisAccess) =>
+  topology === 'server' || topology === 'pool';
+
+/** Whether all scripts use one connection. */
+export const isInOrder = ({ topology }: RedisAccess) =>
+  topology === 'server' || topology === 'primary';
+
+export const mayBeCluster = ({ topology }: RedisAccess) =>
+  topology === 'cluster' || topology === 'function';
+
+/**
+ * Whether this is a client of node-redis or ioredis as its library has made it. A command function, a Proxy, a facade or
+ * a subclass may choose a database by the caller's async context.
+ */
+export function isUnwrapped(client: object): boolean {
+  let evals = 0;
+  for (let part = client; part; part = Object.getPrototypeOf(part)) {
+    if (types.isProxy(part)) return false;
+    if (Object.hasOwn(part, 'eval')) evals += 1;
+  }
+  return evals === 1 && 'emit' in client;
 }

@@ -1,43 +1,21 @@
-/**
- * The lock operations on Redis, the same for every client library. Each operation is one script.
- *
- * The key of a lock is prefix + name, and its value is exactly the token of the holder. That is the locking pattern
- * that redis.io describes under `SET`, so Dlock and other clients of that pattern exclude each other.
- */
-
+/** Gives each script its keys and arguments, and sends it in the way that suits the client: alone, or in a batch. */
 import { randomBytes } from 'node:crypto';
-import { requirements } from '../../base/arguments/arguments.js';
-import type { WithDurations } from '../../base/arguments/duration.js';
 import { Breaks } from '../../base/breaks.js';
 import { clock } from '../../base/time/clock.js';
 import { within } from '../../base/time/time-limit.js';
-import { doneToken, foreignHolder } from '../../base/token-format.js';
-import type {
-  Attempt,
-  LeaseOwner,
-  LockStore,
-  News,
-  PreviousAttempt,
-  StoreInternals,
-} from '../../store.js';
-import { type KeyedStoreOptions, readOptions, textPrefixes } from '../shared/options.js';
+import type { Attempt, LeaseOwner, News, PreviousAttempt, StoreInternals } from '../../store.js';
 import { ownerRecord } from '../shared/owner.js';
-import { unexpected } from '../shared/replies.js';
 import { checkMarkedRequest, type ExtendTerms } from '../shared/requests.js';
 import type { ServerAccess } from '../shared/server-access.js';
-import type { RedisAccess } from './access.js';
-import { extensionBatch, isUnwrapped, releaseBatch, sharingBatch } from './batches.js';
+import { extensionBatch, releaseBatch, sharingBatch } from './batches.js';
+import { hasOneServer, isUnwrapped, mayBeCluster, type RedisAccess } from './clients/access.js';
 import { EvictionCheck } from './eviction.js';
 import { fenceKey, holdersKey, queueKeys } from './keys.js';
+import { keepFenceScript } from './lua/fences.js';
+import type { Script } from './lua/script.js';
+import { waitScript } from './lua/waiting.js';
 import { type Batch, Outbox } from './outbox.js';
-import {
-  acquireScript,
-  extendScript,
-  keepFenceScript,
-  releaseScript,
-  type Script,
-  tryScript,
-} from './scripts.js';
+import { onlyAnswer, parseBoolean, parseTry, parseWait } from './replies.js';
 import { isAboutKeys, isErrorReply, isTemporary, ScriptSender } from './sender.js';
 import { RedisSubscriber } from './subscriber.js';
 
@@ -46,26 +24,22 @@ const slotIsMoving = 'Redis has answered TRYAGAIN, since a slot is moving to ano
 const blockedOrDead =
   'if Redis is up, a blocking command such as BRPOP may occupy the client (give the store a client of its own), or its connection may be dead (reconnect it)';
 
-/** `prefix` must not begin with NUL. */
-export interface RedisStoreOptions extends KeyedStoreOptions {
-  /**
-   * Whether to take locks on a server that evicts keys when its memory is full. A lock can then get two holders, and
-   * a finished period can run again. Default: false, and attempts on such a server fail with a `StoreError`.
-   */
-  allowEviction?: boolean | undefined;
+/** The scripts of `index.ts`. */
+type Scripts = Record<
+  'tryScript' | 'extendScript' | 'releaseScript' | 'batchReleaseScript',
+  Script
+>;
+
+interface Settings {
+  readonly prefix: string;
+  readonly timeout: number;
+  readonly allowEviction: boolean;
 }
 
-export abstract class RedisLocks implements LockStore {
-  readonly ttl: number;
-  readonly timeout: number;
-  readonly ownerLabel: string | boolean;
-  readonly ordered = true;
-  /** 1,000, or fewer for a pool and for a client that limits its queue. */
-  readonly maxAttemptsInFlight: number;
-  /** @internal */
-  readonly dlockInternals: StoreInternals;
-  /** False for a command function: it may choose the database by the async context of its caller. */
-  readonly sharesRefusals: boolean;
+export class Requests {
+  readonly internals: StoreInternals;
+  readonly #scripts: Scripts;
+  readonly #timeout: number;
   readonly #access: RedisAccess;
   readonly #prefix: string;
   readonly #subscriber: RedisSubscriber;
@@ -82,17 +56,20 @@ export abstract class RedisLocks implements LockStore {
   /** Undefined if the user allows eviction. */
   readonly #eviction: EvictionCheck | undefined;
 
-  /** @param store the name of the class, for messages. */
-  protected constructor(
-    store: string,
-    access: RedisAccess,
-    options: WithDurations<RedisStoreOptions> = {},
-  ) {
-    const limits = { prefix: textPrefixes, others: ['allowEviction'] };
-    const { prefix, ttl, timeout, owner } = readOptions(store, options, limits);
-    const { allowEviction = false } = options;
-    const isBoolean = typeof allowEviction === 'boolean';
-    requirements(store)(TypeError, isBoolean, 'allowEviction', 'be a boolean', allowEviction);
+  constructor(access: RedisAccess, scripts: Scripts, { prefix, timeout, allowEviction }: Settings) {
+    const sender = new ScriptSender(access, timeout);
+    const mailbox = `${prefix}\0${randomBytes(16).toString('hex')}`;
+    this.#access = access;
+    this.#scripts = scripts;
+    this.#prefix = prefix;
+    this.#timeout = timeout;
+    this.#sender = sender;
+    this.#subscriber = new RedisSubscriber(access.openSubscriber, mailbox, timeout);
+    this.#outbox = new Outbox(sender.backlog);
+    const mayBatch = hasOneServer(access);
+    this.#extensions = mayBatch ? extensionBatch(sender, scripts.extendScript) : undefined;
+    this.#releases = mayBatch ? releaseBatch(sender, scripts.batchReleaseScript) : undefined;
+    this.#joinsAttempts = isUnwrapped(access.client);
     this.#eviction = allowEviction ? undefined : new EvictionCheck();
     this.#breaks = new Breaks(access.onBreak);
     let locks = 0;
@@ -100,70 +77,42 @@ export abstract class RedisLocks implements LockStore {
       locks += change;
       if (change > 0) this.#hasOneLock = locks === 1;
     };
-    this.ttl = ttl;
-    this.timeout = timeout;
-    this.ownerLabel = owner;
-    this.maxAttemptsInFlight = access.capacity.inFlight;
-    this.sharesRefusals = !access.dependsOnCaller;
-    this.#prefix = prefix;
-    this.#access = access;
-    const mailbox = `${prefix}\0${randomBytes(16).toString('hex')}`;
-    this.#subscriber = new RedisSubscriber(access.openSubscriber, mailbox, timeout);
-    this.#sender = new ScriptSender(access, timeout);
-    this.dlockInternals = {
+    this.internals = {
       hints: { countLocks, onBreak: this.#breaks.onBreak },
       mostTogether: access.capacity,
-      isSharded: Boolean(access.mayBeCluster) && !access.dependsOnCaller,
-      chainedAcquire: this.#sender.isInOrder ? RedisLocks.prototype.acquire : undefined,
-      retryReason: () => (this.#sender.isSlotMoving ? slotIsMoving : undefined),
-      server: (): ServerAccess => ({
-        kind: 'redis',
-        client: access.client,
-        prefix,
-        sender: this.#sender,
-      }),
+      isSharded: access.topology === 'cluster',
+      retryReason: () => (sender.isSlotMoving ? slotIsMoving : undefined),
+      server: (): ServerAccess => ({ kind: 'redis', client: access.client, prefix, sender }),
     };
-    this.#outbox = new Outbox(this.#sender.backlog);
-    this.#extensions = access.hasOneServer ? extensionBatch(this.#sender) : undefined;
-    this.#releases = access.hasOneServer ? releaseBatch(this.#sender) : undefined;
-    this.#joinsAttempts = isUnwrapped(access.client);
   }
 
   get connected(): boolean | undefined {
     return this.#access.isConnected();
   }
 
-  /** @internal */
   get obstacle(): string | undefined {
     if (this.connected === false) return undefined;
-    return this.dlockInternals.retryReason?.() ?? blockedOrDead;
+    return this.#sender.isSlotMoving ? slotIsMoving : blockedOrDead;
   }
 
-  acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt>;
-  async acquire(
+  async try(
     name: string,
     token: string,
     ttl: number,
-    patience?: number,
     previous?: PreviousAttempt,
   ): Promise<Attempt> {
-    if (patience !== undefined) return this.acquireShared(name, token, ttl, 1, patience);
     checkMarkedRequest('acquire', token, ttl);
     const key = this.#prefix + name;
     const keys = [key, fenceKey(key)];
     const reply = await (previous
       ? this.#attemptAfter(previous, keys, name, token, ttl)
-      : this.#attempt(tryScript, keys, name, token, ttl));
+      : this.#attempt(this.#scripts.tryScript, keys, name, token, ttl));
     this.#breaks.answered();
     if (previous && `${reply}` === 'skipped') return { granted: false, dlockIsSkipped: true };
-    if (Array.isArray(reply) && reply.length === 4) return refusalOf(reply, false);
-    const number = integer(reply);
-    return number > 0
-      ? { granted: true, fence: number }
-      : { granted: false, retryAfter: -number || undefined };
+    return parseTry(reply);
   }
 
-  async acquireShared(
+  async waitOrShare(
     name: string,
     token: string,
     ttl: number,
@@ -174,18 +123,17 @@ export abstract class RedisLocks implements LockStore {
     const key = this.#prefix + name;
     const args = [`${Math.min(limit, Number.MAX_SAFE_INTEGER)}`, key];
     const isWoken = this.#subscriber.isListening(key);
-    if (isWoken && this.#access.mayBeCluster) this.#subscriber.probe();
+    if (isWoken && mayBeCluster(this.#access)) this.#subscriber.probe();
     if (patience !== undefined) {
       // With `!`, a script takes the process for dead if its mailbox has no subscribers on the server.
-      const sign = this.#access.hasOneServer ? '!' : '?';
+      const sign = hasOneServer(this.#access) ? '!' : '?';
       args.push(`${patience}`, isWoken ? sign + this.#subscriber.mailbox : '');
     }
     const keys = [key, fenceKey(key), ...queueKeys(key), holdersKey(key)];
     const mayJoin = this.#joinsAttempts && limit > 1 && patience === undefined;
-    const reply = await this.#attempt(acquireScript, keys, name, token, ttl, args, mayJoin);
+    const reply = await this.#attempt(waitScript, keys, name, token, ttl, args, mayJoin);
     this.#breaks.answered();
-    if (!Array.isArray(reply)) return { granted: true, fence: positive(reply) };
-    return refusalOf(reply, isWoken);
+    return parseWait(reply, isWoken);
   }
 
   /** A server may refuse the script because the previous lock is in another slot. */
@@ -197,7 +145,9 @@ export abstract class RedisLocks implements LockStore {
     ttl: number,
   ) {
     const allKeys = [...keys, this.#prefix + previous.name];
-    const sent = this.#attempt(tryScript, allKeys, name, token, ttl, [previous.token]);
+    const sent = this.#attempt(this.#scripts.tryScript, allKeys, name, token, ttl, [
+      previous.token,
+    ]);
     return sent.catch((error) => (isAboutKeys(error) ? 'skipped' : Promise.reject(error)));
   }
 
@@ -260,17 +210,17 @@ export abstract class RedisLocks implements LockStore {
     const terms = [token, `${ttl}`, isRelease ? '' : 'keep', `${fence ?? ''}`];
     const args = [...terms, record ?? ''];
     // A renewal times out after a third of the ttl, so the wait for the fence must end before.
-    const end = clock.monotonic() + Math.min(ttl, this.timeout) / 4;
+    const end = clock.monotonic() + Math.min(ttl, this.#timeout) / 4;
     const sendApart = () => this.#extendApart(key, holders, [...terms, ''], `${ttl}`, end);
     const sendTogether = () =>
-      this.#sender.send(extendScript, keys, args, 0).then(onlyAnswer, (error) => {
+      this.#sender.send(this.#scripts.extendScript, keys, args, 0).then(onlyAnswer, (error) => {
         // The key of the owner or the fence may be on another node meanwhile, or forbidden to this user.
         const mayHelp = record ? isErrorReply(error) : isAboutKeys(error) || isTemporary(error);
         return mayHelp ? sendApart() : Promise.reject(error);
       });
     // While a slot moves, ioredis and GLIDE retry a request with several keys for seconds. If a renewal times out that
     // way, the next renewal has no owner and must succeed at once, so it leaves out the key of the fence.
-    const sendAlone = this.#access.mayBeCluster && !record ? sendApart : sendTogether;
+    const sendAlone = mayBeCluster(this.#access) && !record ? sendApart : sendTogether;
     const batch = this.#extensions;
     const request = { lane: 'extension', token, keys, args, sendAlone, batch, isRelease } as const;
     const reply = await this.#outbox.send(request);
@@ -292,7 +242,7 @@ export abstract class RedisLocks implements LockStore {
     end: number,
   ): Promise<unknown> {
     const keys = [key, holders, key, key];
-    const extended = this.#sender.send(extendScript, keys, args);
+    const extended = this.#sender.send(this.#scripts.extendScript, keys, args);
     const kept = this.#sender.send(keepFenceScript, [fenceKey(key)], [ttl], 0);
     const waited = within(end - clock.monotonic(), 'no answer', kept, 'idle').catch(() => {});
     const answer = onlyAnswer(await extended);
@@ -308,7 +258,7 @@ export abstract class RedisLocks implements LockStore {
     const [queue, places] = queueKeys(key);
     const args = heir ? [token, key, heir] : [token, key];
     const sendAlone = () =>
-      this.#sender.send(releaseScript, [key, queue, places, holdersKey(key)], args);
+      this.#sender.send(this.#scripts.releaseScript, [key, queue, places, holdersKey(key)], args);
     const mayBeResent = this.#access.watchForResend?.();
     // A batch skips locks that have a queue. A lock probably has a queue if this process waits for it, too.
     const canBatch = !heir && !this.#hasOneLock && !this.#subscriber.isListening(key);
@@ -334,43 +284,4 @@ export abstract class RedisLocks implements LockStore {
 
 function mayBeReleased(): Error {
   return new Error('the connection was lost meanwhile, and the lock may have been released');
-}
-
-/** Reads the list with which a script refuses a lock. `acquireScript` describes its numbers. */
-function refusalOf(reply: unknown[], isWoken: boolean): Attempt {
-  const [delay = -1, placeFor = -1, ahead = -1, checksum] = reply.map(integer);
-  if (Math.min(delay, placeFor, ahead) < 0 || reply.length > 4) throw unexpected(reply);
-  const known = checksum !== undefined && {
-    holder: checksum < 0 ? doneToken : foreignHolder + checksum,
-  };
-  const refused = { granted: false, retryAfter: delay || undefined, ...known } as const;
-  if (placeFor === 0) return refused;
-  return { ...refused, placeFor, ahead: isWoken ? undefined : ahead };
-}
-
-/** Unwraps the answer for a single lock from the list that `extendScript` returns. */
-function onlyAnswer(answers: unknown): unknown {
-  return Array.isArray(answers) && answers.length === 1 ? answers[0] : answers;
-}
-
-function parseBoolean(reply: unknown): boolean {
-  const number = integer(reply);
-  if (number === 0 || number === 1) return number === 1;
-  throw unexpected(reply);
-}
-
-/**
- * Reads an integer, given as a number or as a string: clients can be set to return numbers as strings (`stringNumbers`
- * of ioredis, the type mapping of node-redis), and not all of them can override that for a single command.
- */
-function integer(reply: unknown): number {
-  const number = typeof reply === 'string' && `${Number(reply)}` === reply ? Number(reply) : reply;
-  if (Number.isSafeInteger(number)) return number as number;
-  throw unexpected(reply);
-}
-
-function positive(reply: unknown): number {
-  const number = integer(reply);
-  if (number > 0) return number;
-  throw unexpected(reply);
 }

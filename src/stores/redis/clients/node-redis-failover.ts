@@ -5,8 +5,8 @@
  * stays where it is, and its stores use a duplicate until the client reconnects or is closed.
  */
 import { EventEmitter } from 'node:events';
-import { defaults } from '../../base/arguments/defaults.js';
-import { within } from '../../base/time/time-limit.js';
+import { defaults } from '../../../base/arguments/defaults.js';
+import { within } from '../../../base/time/time-limit.js';
 import { afterHandshake } from './node-redis-handshake.js';
 import { onEnd, onReady, unwrapped } from './reconnections.js';
 

@@ -1,5 +1,5 @@
 /** How the store sends scripts through a function of the user. */
-import { reasonOf } from '../../base/errors/errors.js';
+import { reasonOf } from '../../../base/errors/errors.js';
 import type { Evaluate, RedisAccess } from './access.js';
 import { functionCapacity } from './capacity.js';
 
@@ -29,9 +29,7 @@ export function accessByFunction(send: RedisCommand): RedisAccess {
     reconnect: async () => {},
     isConnected: () => undefined,
     capacity: functionCapacity,
-    hasOneServer: false,
-    mayBeCluster: true,
-    dependsOnCaller: true,
+    topology: 'function',
   };
 }
 

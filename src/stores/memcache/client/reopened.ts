@@ -7,8 +7,8 @@
  * own timer keeps the process alive.
  */
 import type { Socket } from 'node:net';
-import { Breaks } from '../../base/breaks.js';
-import type { ConnectionHints } from '../../store.js';
+import { Breaks } from '../../../base/breaks.js';
+import type { ConnectionHints } from '../../../store.js';
 
 /** A wrapped client may hide these members. */
 type Connection = Partial<

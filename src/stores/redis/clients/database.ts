@@ -4,7 +4,7 @@
  * does not change the database of the connection (redis.io, "Scripting with Lua").
  */
 import { createHash } from 'node:crypto';
-import type { Script } from './scripts.js';
+import type { Script } from '../lua/script.js';
 
 /**
  * Lua that selects the database, or ends the script with an error. Some servers that imitate Redis may allow SELECT to

@@ -1,6 +1,6 @@
 /** Tells stores that their client has lost a connection, has reconnected, or has been closed. */
 import { type EventEmitter, errorMonitor } from 'node:events';
-import { Callbacks } from '../../base/callbacks.js';
+import { Callbacks } from '../../../base/callbacks.js';
 
 /** Calls back each time that the client emits certain events, until the returned function is called. */
 type On = (client: object, callback: () => void) => () => void;

@@ -4,15 +4,16 @@
  * @module dlock-js/valkey-glide
  */
 
-import { checkOptions } from '../../base/arguments/arguments.js';
-import type { WithDurations } from '../../base/arguments/duration.js';
-import { idlePause } from '../../base/time/clock.js';
-import { growingPauses } from '../../base/time/pauses.js';
-import { checkClient } from '../shared/clients.js';
+import { checkOptions } from '../../../base/arguments/arguments.js';
+import type { WithDurations } from '../../../base/arguments/duration.js';
+import { idlePause } from '../../../base/time/clock.js';
+import { growingPauses } from '../../../base/time/pauses.js';
+import { checkClient } from '../../shared/clients.js';
+import { RedisStore, type RedisStoreOptions } from '../index.js';
 import type { RedisAccess } from './access.js';
 import { clusterCapacity, queueCapacity } from './capacity.js';
 import { type GlideListener, openInbox } from './glide-inbox.js';
-import { RedisLocks, type RedisStoreOptions } from './locks.js';
+import { AdaptedClient } from './index.js';
 
 export type { GlideListener };
 
@@ -43,7 +44,7 @@ export interface GlideStoreOptions extends RedisStoreOptions {
  *
  * The client and the `listener` still belong to the caller.
  */
-export class GlideStore extends RedisLocks {
+export class GlideStore extends RedisStore {
   /**
    * Creates a store on a client of Valkey GLIDE. The store never closes the client.
    *
@@ -77,10 +78,9 @@ export class GlideStore extends RedisLocks {
       isConnected: () => undefined,
       capacity: isCluster ? clusterCapacity(limit) : queueCapacity(limit),
       // The listener may be connected to another server than the client, such as a replica.
-      hasOneServer: false,
-      mayBeCluster: isCluster,
+      topology: isCluster ? 'cluster' : 'primary',
     };
-    super('GlideStore', access, others);
+    super(new AdaptedClient('GlideStore', access), others);
   }
 }
 

@@ -2,7 +2,7 @@
  * Shares one listening GLIDE client among several stores. The client itself delivers each message to a single reader,
  * and does not count the subscribers of a channel.
  */
-import type { SubscriberConnection, SubscriberEvents } from './subscriber.js';
+import type { SubscriberConnection, SubscriberEvents } from '../subscriber.js';
 
 /** The part of a listening GLIDE client that the store needs. */
 export interface GlideListener {

@@ -5,8 +5,8 @@
  * invalid write with two lines. Each later command in flight then gets the reply of the one before it, so an `add` that
  * the server has refused can get the STORED of a cache entry.
  */
-import { type Corkable, corkForNow } from '../shared/cork.js';
-import { unexpected } from '../shared/replies.js';
+import { type Corkable, corkForNow } from '../../shared/cork.js';
+import { unexpected } from '../../shared/replies.js';
 import type { ReopenedConnections } from './reopened.js';
 
 /** The part of a memcache-client that the store needs. */

@@ -1,16 +1,12 @@
 /**
- * Lua functions that several scripts use, for the queue and the holders of a lock. Long comments stay outside of the
- * Lua text, since some clients send it with every request.
+ * Lua functions for the queue and the holders of a lock. `lock`, `queue`, `places` and `holders` are keys, `token` is the
+ * caller's token, and `channel` is where releases of the lock are published.
  *
- * A fragment never reads KEYS or ARGV. Its comment lists the locals and the other fragments that a script must put
- * before it. `lock`, `queue`, `places` and `holders` are keys, `token` is the caller's token, and `channel` is where
- * releases of the lock are published.
- *
- * Every script has `call`, which aborts the script if a command fails, and `try`, which continues. Commands on the
- * queue use `try`: a user without the right to them can still acquire and release locks, but in no fixed order.
+ * Commands on the queue use `try`: a user without the right to them can still acquire and release locks, but in no
+ * fixed order.
  */
-import { defaults } from '../../base/arguments/defaults.js';
-import { brokenToken, doneToken, tokenMark } from '../../base/token-format.js';
+import { defaults } from '../../../base/arguments/defaults.js';
+import { brokenToken, doneToken, tokenMark } from '../../../base/token-format.js';
 import {
   backupWaiterDelays,
   backupWaiterOffset,
@@ -18,7 +14,7 @@ import {
   maxRankFactor,
   reservationTtl,
   stagger,
-} from '../shared/queue-policy.js';
+} from '../../shared/queue-policy.js';
 
 /**
  * `lifetime` returns the remaining life of the lock's key in milliseconds, at least 1; or 0 if it never expires.
@@ -35,8 +31,8 @@ end`;
  * `foreign` returns nil if Dlock has written the lock's value. Otherwise it returns a checksum of that value, by which a
  * waiting process notices a new holder. It cannot use `redis.sha1hex`, which ioredis-mock lacks.
  *
- * The tokens of Dlock up to 1.5.0 have no mark, and look like those of redlock. Under the default prefix, they count as
- * Dlock's: only Dlock for PHP shares those keys, and it writes `1`.
+ * A token without the mark looks like one of redlock, and is still valid in stored data. Under the default prefix, it counts
+ * as Dlock's: only Dlock for PHP shares those keys, and it writes `1`.
  *
  * Needs `lock`.
  */

@@ -1,5 +1,5 @@
 /** How the store sends scripts through node-redis. */
-import type { Evaluate, RedisAccess } from './access.js';
+import type { Evaluate, RedisAccess, Topology } from './access.js';
 import { type Capacity, clusterCapacity, poolCapacity, queueCapacity } from './capacity.js';
 import { failoverOf } from './node-redis-failover.js';
 import { afterHandshake, type ServerClient } from './node-redis-handshake.js';
@@ -53,9 +53,7 @@ export function accessToNodeRedis(client: RedisClient): RedisAccess {
     capacity: capacityOf(client, isConnected),
     // Each connection of a pool carries one command at a time.
     ...(!isPool(client) && { bytesPerTurn: () => bytesPerTurnOf(client) }),
-    isPool: isPool(client),
-    hasOneServer: hasOneServer(client),
-    mayBeCluster: Boolean(client.getMasters),
+    topology: topologyOf(client),
   };
 }
 
@@ -74,6 +72,12 @@ function capacityOf(client: RedisClient, isConnected: RedisAccess['isConnected']
   const limit = () => queueLimitOf(client);
   const isReady = () => isConnected() !== false && (hasOneServer(client) || showsOptions(client));
   return client.getMasters ? clusterCapacity(limit, isReady) : queueCapacity(limit, isReady);
+}
+
+function topologyOf(client: RedisClient): Topology {
+  if (client.getMasters) return 'cluster';
+  if (client.getSentinelNode) return 'primary';
+  return isPool(client) ? 'pool' : 'server';
 }
 
 function hasOneServer(client: RedisClient): boolean {

@@ -1,6 +1,6 @@
 /** How much of each kind of client the attempts may use. The rest is for renewals, releases and the application. */
-import type { MostTogether } from '../../store.js';
-import { fewTogether } from '../shared/together.js';
+import type { MostTogether } from '../../../store.js';
+import { fewTogether } from '../../shared/together.js';
 
 export interface Capacity extends MostTogether {
   /** The store's `maxAttemptsInFlight`. */

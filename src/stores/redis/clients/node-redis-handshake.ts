@@ -4,7 +4,7 @@
  * locks of the client's own database look free. A script cannot select that database, as it does for ioredis:
  * node-redis does not show which database it uses after a `select()`.
  */
-import { clock } from '../../base/time/clock.js';
+import { clock } from '../../../base/time/clock.js';
 
 /** The part of a client of a single server that `afterHandshake` needs. */
 export interface ServerClient {

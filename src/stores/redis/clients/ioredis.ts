@@ -3,17 +3,18 @@
  *
  * @module dlock-js/ioredis
  */
-import type { WithDurations } from '../../base/arguments/duration.js';
-import { shown } from '../../base/errors/shown.js';
-import { checkClient } from '../shared/clients.js';
-import { type Corkable, corkForNow } from '../shared/cork.js';
-import type { Evaluate } from './access.js';
+import type { WithDurations } from '../../../base/arguments/duration.js';
+import { shown } from '../../../base/errors/shown.js';
+import { checkClient } from '../../shared/clients.js';
+import { type Corkable, corkForNow } from '../../shared/cork.js';
+import { RedisStore, type RedisStoreOptions } from '../index.js';
+import type { Script } from '../lua/script.js';
+import type { SubscriberConnection, SubscriberEvents } from '../subscriber.js';
+import type { Evaluate, Topology } from './access.js';
 import { queueCapacity } from './capacity.js';
 import { inDatabase } from './database.js';
-import { RedisLocks, type RedisStoreOptions } from './locks.js';
+import { AdaptedClient } from './index.js';
 import { onNodeLost, onReady } from './reconnections.js';
-import type { Script } from './scripts.js';
-import type { SubscriberConnection, SubscriberEvents } from './subscriber.js';
 
 /** The part of an ioredis client (5 or 6), a `Redis` or a `Cluster`, that the store needs. */
 export interface IoredisClient {
@@ -63,7 +64,7 @@ export interface IoredisStoreOptions extends RedisStoreOptions {}
  * If a connection is lost before the reply, ioredis sends the command again. That is safe for taking a lock. If a
  * resent release does not find the lock, it fails with a `StoreError`, since the first one may have freed the lock.
  */
-export class IoredisStore extends RedisLocks {
+export class IoredisStore extends RedisStore {
   /**
    * Creates a store on a client of ioredis or iovalkey. The store never closes the client.
    *
@@ -89,11 +90,15 @@ export class IoredisStore extends RedisLocks {
       isConnected,
       inOwnDatabase: (script: Script) => inDatabase(script, databaseToSelect(client as Selecting)),
       capacity: queueCapacity(() => Infinity, isConnected),
-      hasOneServer: !client.isCluster && !client.options.sentinels,
-      mayBeCluster: Boolean(client.isCluster),
+      topology: topologyOf(client),
     };
-    super('IoredisStore', access, options);
+    super(new AdaptedClient('IoredisStore', access), options);
   }
+}
+
+function topologyOf({ isCluster, options }: IoredisClient): Topology {
+  if (isCluster) return 'cluster';
+  return options.sentinels ? 'primary' : 'server';
 }
 
 function checkSettings({ isCluster, options }: IoredisClient): void {

@@ -1,0 +1,45 @@
+/** Reads the servers from the options of memcache-client. */
+import { warn } from '../../../base/errors/warnings.js';
+import { checkClient } from '../../shared/clients.js';
+import type { MemcacheClient } from './exchange.js';
+
+/** @throws TypeError for another client, or for one with several servers. */
+export function checkMemcacheClient(client: MemcacheClient): void {
+  checkClient('memcache-client', client);
+  if (checkServers(client)) return;
+  warn(
+    'MemcacheStore cannot see how many servers its client uses: with several, two processes may hold the same lock',
+    'DLOCK_SERVERS_UNKNOWN',
+  );
+}
+
+/**
+ * Refuses a client with several servers. It sends each command to a random one, so a lock that is held on one server is
+ * free on the next. The check is repeated, since the user may add servers to the list while the client is in use.
+ *
+ * @returns false if the client does not tell its servers.
+ * @throws TypeError for several servers.
+ */
+export function checkServers({ options }: MemcacheClient): boolean {
+  if (typeof options?.server === 'string') return true;
+  const servers = serversOf(options?.server);
+  if (servers.some((server) => server !== servers[0])) {
+    throw new TypeError(
+      `MemcacheStore needs a client of one server, not ${servers.length}: a QuorumStore takes a store for each`,
+    );
+  }
+  return servers.length > 0;
+}
+
+/** The `host:port` of the client's only server. An IPv6 address has no brackets. */
+export function addressOf({ options }: MemcacheClient): string {
+  return `${serversOf(options?.server)[0]}`;
+}
+
+/** Returns the addresses in the `server` option of memcache-client, in any of its forms. */
+function serversOf(server: unknown): readonly unknown[] {
+  if (typeof server === 'string') return [server];
+  const { server: single, servers } = Object(server) as { server?: unknown; servers?: unknown };
+  if (single) return serversOf(single);
+  return Array.isArray(servers) ? servers.flatMap(serversOf) : [];
+}
