@@ -9,7 +9,7 @@ import { Sleep } from './time/sleep.js';
 interface ReleaseTerms {
   readonly acquires: PendingRequests;
   /** After how many milliseconds the lock has expired by itself. */
-  readonly ttl: number;
+  readonly expiresAfter: number;
   /** The longest pause between two releases. */
   readonly longestPause: number;
   /** Rejects if there is no answer in time. `pause` is how many milliseconds pass before the next release. */
@@ -23,40 +23,40 @@ interface ReleaseTerms {
 const shortestPause = 50;
 
 /**
- * Releases the lock until it is certainly free. It repeats the release with growing pauses, since a release can fail,
- * or overtake an acquire. The answer is final if the release was sent when no acquire could take effect any more.
- * Without an answer, it stops once the lock has expired by itself. If a client queues an acquire for longer than a ttl,
- * the releases pause, and begin again when that acquire has ended.
+ * Releases the lock with growing pauses while an acquire is in flight, although no answer is final then. If the client
+ * queues the acquire for longer than the lock can live, the releases stop. Call `releaseUntilFree` next.
  */
-export async function releaseUntilFree(terms: ReleaseTerms): Promise<void> {
-  const { acquires, ttl, longestPause, release } = terms;
-  const begun = clock.monotonic();
-  const settled = acquires.settled();
-  // With `Promise.race`, each pause would leave a listener on `settled`, for as long as the acquire hangs.
+export async function releaseWhileInFlight(terms: ReleaseTerms): Promise<void> {
+  const { acquires, expiresAfter, longestPause, release } = terms;
+  const end = clock.monotonic() + expiresAfter;
+  const noneInFlight = acquires.noneInFlight();
+  // With `Promise.race`, each pause would leave a listener on that promise, for as long as the acquire hangs.
   let sleep: Sleep | undefined;
-  void settled.then(() => sleep?.end());
-  const pauses = () => growingPauses(shortestPause, longestPause);
-  const tryRelease = (pause: number) =>
-    release(pause).then(
-      () => true,
-      () => false,
-    );
-  // While an acquire is in flight, no answer is final.
-  for (const pause of pauses()) {
-    if (!acquires.isInFlight || clock.monotonic() >= begun + ttl) break;
-    await tryRelease(pause);
+  void noneInFlight.then(() => sleep?.end());
+  for (const pause of growingPauses(shortestPause, longestPause)) {
+    if (!acquires.isInFlight || clock.monotonic() >= end) break;
+    await release(pause).catch(() => {});
     if (!acquires.isInFlight) break;
     sleep = new Sleep(pause, 'idle');
     await sleep.over;
   }
-  // If the caller is a lease whose release has failed, its acquires have usually ended. The loop above has then sent
-  // nothing, and the loop below sends the first release.
-  await settled;
-  const expiredAt = Math.max(begun, acquires.end) + ttl;
-  for (const pause of pauses()) {
+  await noneInFlight;
+}
+
+/**
+ * Repeats the release with growing pauses, since it can fail, or overtake an acquire that has failed. An answer is final
+ * if the release was sent when no acquire could take effect any more. Without one, this stops once the lock has expired.
+ */
+export async function releaseUntilFree(terms: ReleaseTerms): Promise<void> {
+  const { acquires, expiresAfter, longestPause, release } = terms;
+  const expiredAt = Math.max(clock.monotonic(), acquires.end) + expiresAfter;
+  for (const pause of growingPauses(shortestPause, longestPause)) {
     const isLast = acquires.isOver;
-    const answered = await tryRelease(pause);
-    if (isLast && (answered || clock.monotonic() >= expiredAt)) return;
+    const isAnswered = await release(pause).then(
+      () => true,
+      () => false,
+    );
+    if (isLast && (isAnswered || clock.monotonic() >= expiredAt)) return;
     await idlePause(pause);
   }
 }

@@ -1,16 +1,17 @@
 /**
  * A claim owns one token, from its first request until the store certainly has nothing for it.
  *
- * ```
- * idle ── ask ──▶ asking ── grant ──▶ granted ── take ──▶ leased
- *                  ▲  │                  │
- *              ask │  │ place            │ abandon
- *                  │  ▼                  ▼
- *                 queued ── abandon ──▶ abandoned
- * ```
+ * | state       | the claim                             | next                                                    |
+ * |-------------|---------------------------------------|---------------------------------------------------------|
+ * | `idle`      | has sent nothing                      | `asking`; an heir is `queued`, an adoption is `granted` |
+ * | `asking`    | awaits the answer to an attempt       | `granted`, `queued` or `abandoned`                      |
+ * | `queued`    | has a place in the store's queue      | `asking` or `abandoned`                                 |
+ * | `granted`   | has the lock, but no caller has yet   | `leased` by `take`, or `abandoned`                      |
+ * | `leased`    | belongs to a lease, which releases it |                                                         |
+ * | `abandoned` | is released in the background         |                                                         |
  *
- * A grant becomes a lease only if a caller takes it. Every other claim ends by `abandon`: after a refusal or an error,
- * when its caller has left, or when the process gives up its place. Its token then never asks again, and
+ * A grant becomes a lease only if a caller takes it. Otherwise the claim has one exit, `abandon`: after a refusal or an
+ * error, when its caller has left, or when the process gives up its place. Its token then never asks again, and
  * `clean-up.ts` releases what the store may still have for it. A lease needs that only if its own release is not enough.
  */
 
@@ -40,7 +41,7 @@ export class Claim implements Lock {
   #attempt: Promise<Attempt> | undefined;
   #askedAt: Moment = NaN;
   #grantedAt: Moment = NaN;
-  /** Whether `expireIn` has succeeded, and no acquire can have arrived after it. */
+  /** Whether `releaseAfter` has succeeded, and no acquire can have arrived after it. */
   #isExpirySet = false;
   #cleanUp: CleanUp | undefined;
 
@@ -104,9 +105,9 @@ export class Claim implements Lock {
   }
 
   /** Resolves once the client has neither an acquire nor a failed extension of this claim in its queue. */
-  async settled(): Promise<void> {
-    await this.#requests.acquires.settled();
-    await this.#requests.extensions.settled();
+  async noneInFlight(): Promise<void> {
+    await this.#requests.acquires.noneInFlight();
+    await this.#requests.extensions.noneInFlight();
   }
 
   /**
@@ -195,15 +196,17 @@ export class Claim implements Lock {
     const hasExpired = this.#state === 'granted' && this.remaining <= 0;
     this.#state = 'abandoned';
     if (!this.#attempt && !this.needsRelease) return;
-    const start = () => this.#startCleanUp('untaken', isSuspect || hasExpired);
+    const start = () => this.#startCleanUp(isSuspect || hasExpired);
     if (this.#context) this.#context.runInAsyncScope(start);
     else start();
   }
 
-  #startCleanUp(kind: 'untaken' | 'lease', isSuspect = false): void {
+  #startCleanUp(isSuspect: boolean): void {
     if (!this.#cleanUp) {
-      this.#cleanUp = new CleanUp(this.#requests, kind);
-      this.session.background.add(this.#cleanUp.run(this.#attempt));
+      this.#cleanUp = new CleanUp(this.#requests);
+      const isLease = this.#state === 'leased';
+      const work = isLease ? this.#cleanUp.afterLease() : this.#cleanUp.afterAbandon(this.#attempt);
+      this.session.background.add(work);
     }
     if (isSuspect) this.#cleanUp.suspect();
   }
@@ -227,14 +230,14 @@ export class Claim implements Lock {
   release(heir?: string): Promise<boolean> {
     const answer = this.#requests.release(heir);
     answer.then(
-      () => this.releaseLater(0),
-      () => this.#startCleanUp('lease', true),
+      () => this.needsRelease && this.#startCleanUp(false),
+      () => this.#startCleanUp(true),
     );
     return answer;
   }
 
-  /** Lets the lock expire in `ms` milliseconds. Whatever the outcome, call `releaseLater` next. */
-  async expireIn(ms: number, timeout: number): Promise<boolean> {
+  /** Lets the lock expire in `ms` milliseconds. Whatever the outcome, call `ensureFreeAfter` next. */
+  async releaseAfter(ms: number, timeout: number): Promise<boolean> {
     const isLast = this.#requests.acquires.isOver;
     const wasHeld = await this.#requests.releaseAfter(ms, timeout);
     this.#isExpirySet = isLast;
@@ -242,16 +245,17 @@ export class Claim implements Lock {
   }
 
   /** Makes sure in the background that the lock is free after `ms` milliseconds. */
-  releaseLater(ms: number): void {
+  ensureFreeAfter(ms: number): void {
     const { needsRelease, longestLife, extensions } = this.#requests;
     const { store, background } = this.session;
+    const start = () => this.#startCleanUp(false);
     // A late request can keep the lock for `longestLife` at most, such as 35 seconds. If the lock must stay taken for 60
     // anyway, no release is needed.
     if (!needsRelease || ms > longestLife) return;
-    const start = () => this.#startCleanUp('lease');
     if (ms === 0) start();
+    // The store may not have the new expiry, or a late request may undo it.
     else if (!this.#isExpirySet || !extensions.isOver) background.add(idlePause(ms).then(start));
-    // Without `releaseAfter`, the store may have kept a later expiry.
+    // The store has only `extend`, so it may have kept a later expiry.
     else if (!store.releaseAfter) void background.unlessSettled(ms, start);
   }
 }

@@ -1,11 +1,10 @@
 /**
- * Releases the token of an ended claim in the background, until the store certainly has nothing for it.
+ * Releases the token of a claim in the background, until the store certainly has nothing for it.
  *
- * After a failed request, that may take seconds. So the claim is then a *suspect* until the store has answered a
- * release, and a call that is refused meanwhile releases it at once (`session/suspects.ts`). Other ended claims are no
- * suspects: they are common on a healthy store, and would slow down the tries beside them.
+ * After a failure, that may take seconds. So the claim is then a *suspect* until the store has answered a release, and a
+ * call that is refused meanwhile releases it at once (`session/suspects.ts`).
  */
-import { releaseUntilFree } from '../base/release-until-free.js';
+import { releaseUntilFree, releaseWhileInFlight } from '../base/release-until-free.js';
 import { clock, now, type TimerKind } from '../base/time/clock.js';
 import type { Suspect } from '../session/suspects.js';
 import type { TokenRequests } from './token-requests.js';
@@ -13,72 +12,82 @@ import type { TokenRequests } from './token-requests.js';
 export class CleanUp implements Suspect {
   readonly name: string;
   readonly #requests: Readonly<TokenRequests>;
-  readonly #wasLease: boolean;
   #wasGranted = false;
-  #wasSuspected = false;
   #hasReleaseFailed = false;
-  #isDone = false;
-  /** The first release of a grant that no caller has taken. Never rejects. */
-  #grantRelease: Promise<void> | undefined;
-  /** Whether a release in flight keeps the process alive, so that a short script frees its lock. */
-  #timer: TimerKind = 'awaited';
 
-  constructor(requests: Readonly<TokenRequests>, kind: 'untaken' | 'lease') {
+  constructor(requests: Readonly<TokenRequests>) {
     this.name = requests.name;
     this.#requests = requests;
-    this.#wasLease = kind === 'lease';
   }
 
-  /** @param attempt is given if the claim still waits for the outcome of an attempt. */
-  async run(attempt: Promise<unknown> | undefined): Promise<void> {
-    if (attempt) await attempt.catch(() => {});
+  /**
+   * For a claim that no caller has taken.
+   *
+   * @param attempt is given if the claim still waits for its outcome.
+   */
+  async afterAbandon(attempt: Promise<unknown> | undefined): Promise<void> {
     const requests = this.#requests;
-    const { acquires, timeout, longestTtl, longestLife, longestPatience } = requests;
-    this.#wasGranted = requests.lastAnswer === 'grant';
-    if (requests.hasFailed) this.suspect();
-    if (!this.#wasLease) this.#grantRelease = this.#releaseGrant();
-    // A renewal may still arrive within the timeout. If a place stays, the store later reserves the lock for it.
-    const ttl = Math.max(this.#wasLease ? longestLife : longestTtl, longestPatience);
-    const start = clock.monotonic();
-    const release = () => this.#releaseInLine(start);
-    await releaseUntilFree({ acquires, ttl, longestPause: timeout, release });
-    this.#isDone = true;
-    requests.session.suspects.delete(this);
+    if (attempt) await attempt.catch(() => {});
+    // If a place stays, the store later reserves the lock for it.
+    const terms = this.#begin(Math.max(requests.longestTtl, requests.longestPatience));
+    // After a timeout or an abort, the acquire may have taken the lock long before its answer comes.
+    const earlyReleases = releaseWhileInFlight(terms);
+    if (requests.acquires.isInFlight) await requests.acquires.noneInFlight();
+    if (requests.lastAnswer === 'grant') await this.#releaseGrant();
+    await earlyReleases;
+    await releaseUntilFree(terms);
+    this.#end();
   }
 
-  /** Releases an untaken grant as soon as it is there. Its server has just answered, so this waits in no line. */
+  /** For a lease whose own release is not enough. */
+  async afterLease(): Promise<void> {
+    await releaseUntilFree(this.#begin(this.#requests.longestLife));
+    this.#end();
+  }
+
+  /** @param expiresAfter after how many milliseconds the store has dropped the token by itself. */
+  #begin(expiresAfter: number) {
+    const { acquires, hasFailed, lastAnswer, timeout } = this.#requests;
+    this.#wasGranted = lastAnswer === 'grant';
+    if (hasFailed) this.suspect();
+    const awaitedUntil = clock.monotonic() + timeout;
+    const release = () => this.#releaseInLine(awaitedUntil);
+    return { acquires, expiresAfter, longestPause: timeout, release };
+  }
+
+  #end(): void {
+    this.#requests.noteFree();
+    this.#requests.session.suspects.delete(this);
+  }
+
+  /** The first release of an untaken grant waits in no release line, since its server has just answered. */
   async #releaseGrant(): Promise<void> {
     const requests = this.#requests;
-    const { suspects, locks } = requests.session;
-    if (requests.acquires.isInFlight) await requests.acquires.settled();
-    if (requests.lastAnswer !== 'grant') return;
     // A pool may send an acquire seconds after the release that should undo it. A prompt grant does not count, since
     // that is common after an abort on a healthy pool.
     if (requests.hasFailed && requests.stallsIn <= 0) this.suspect();
-    const release = requests.release();
-    locks.find(this.name)?.queue?.grantAbandoned(release);
-    await release.then(
-      () => suspects.delete(this),
-      () => this.suspect(),
-    );
+    const release = this.release('awaited');
+    requests.session.locks.find(this.name)?.queue?.grantAbandoned(release);
+    await release.catch(() => this.suspect());
   }
 
-  async #releaseInLine(start: number): Promise<void> {
-    const { acquires, session, timeout } = this.#requests;
-    if (this.#grantRelease && !acquires.isInFlight) await this.#grantRelease;
-    if (!this.#requests.needsRelease) return;
-    const line = this.#wasSuspected ? session.failedReleases : session.healthyReleases;
+  /** @param awaitedUntil from then on, releases that keep failing no longer keep the process alive. */
+  async #releaseInLine(awaitedUntil: number): Promise<void> {
+    const { needsRelease, hasFailed, session } = this.#requests;
+    if (!needsRelease) return;
+    const isAwaited = () => !this.#hasReleaseFailed || clock.monotonic() < awaitedUntil;
+    const release = () => this.release(isAwaited() ? 'awaited' : 'idle');
     try {
-      await line.send(() => this.release(this.#timer));
+      if (hasFailed) await session.releaseLines.sendAfterFailure(release);
+      else await session.releaseLines.sendHealthy(release);
     } catch (error) {
       this.#hasReleaseFailed = true;
       this.suspect();
-      // Otherwise the overlapping releases of several locks could keep the process alive for a ttl.
-      if (clock.monotonic() >= start + timeout) this.#timer = 'idle';
       throw error;
     }
   }
 
+  /** Sends one release. Its answer clears the suspect, unless it may have overtaken an acquire that was then granted. */
   async release(timer: TimerKind): Promise<boolean> {
     const requests = this.#requests;
     const before = requests.lastAnswer;
@@ -89,9 +98,8 @@ export class CleanUp implements Suspect {
   }
 
   suspect(): void {
-    this.#wasSuspected = true;
     const { needsRelease, session } = this.#requests;
-    if (needsRelease && !this.#isDone) session.suspects.add(this);
+    if (needsRelease) session.suspects.add(this);
   }
 
   get wasGranted(): boolean {

@@ -1,4 +1,4 @@
-/** Sends the requests of a claim, and keeps track of what they may have left in the store. Only the claim uses it. */
+/** Sends the requests of a claim, and keeps track of what they may have left in the store. Only the claim and its clean-up see it. */
 import { PendingExtensions, PendingRequests } from '../base/pending.js';
 import { type Moment, now, type TimerKind } from '../base/time/clock.js';
 import { newToken, tokenAfter } from '../base/token.js';
@@ -47,6 +47,7 @@ export class TokenRequests implements Requester {
   /** When its first acquire was sent; NaN before. */
   sentAt: Moment = NaN;
   lastSentAt: Moment = NaN;
+  /** Also set by an answer that comes after the attempt has timed out or been aborted. */
   lastAnswer: 'grant' | 'refusal' | undefined;
 
   /** The longest ttl that an acquire or an extension has asked for, in milliseconds. */
@@ -55,8 +56,8 @@ export class TokenRequests implements Requester {
   longestPatience = 0;
   #mayHavePlace = false;
   #hasFailed = false;
-  /** Whether the store has answered a release that no acquire can have come after. */
-  #isReleased = false;
+  /** Whether the store has answered a release that no acquire can have come after, or has dropped the token by now. */
+  #isFree = false;
 
   constructor({ session, name }: Lock, { ttl, timeout, limit }: Terms, adopted?: Adopted) {
     this.session = session;
@@ -84,9 +85,9 @@ export class TokenRequests implements Requester {
     return this.longestTtl + this.timeout;
   }
 
-  /** Whether an acquire is unanswered, or a request has failed or was aborted, even if its repetition has succeeded. */
+  /** Whether a request has failed, timed out or been aborted, even if its repetition has succeeded. */
   get hasFailed(): boolean {
-    return this.#hasFailed || !this.acquires.isAnswered;
+    return this.#hasFailed || this.acquires.hasFailed;
   }
 
   noteFailure(): void {
@@ -99,7 +100,11 @@ export class TokenRequests implements Requester {
   }
 
   get needsRelease(): boolean {
-    return !this.#isReleased && this.mayHaveHeld;
+    return !this.#isFree && this.mayHaveHeld;
+  }
+
+  noteFree(): void {
+    this.#isFree = true;
   }
 
   /** A release is about to reserve the lock for the token. */
@@ -123,7 +128,7 @@ export class TokenRequests implements Requester {
     if (!this.isSent) this.sentAt = this.lastSentAt;
     this.longestTtl = Math.max(this.longestTtl, this.ttl);
     this.longestPatience = Math.max(this.longestPatience, patience ?? 0);
-    this.#isReleased = false;
+    this.#isFree = false;
     const answer = this.#acquire(patience, previous);
     this.acquires.add(answer);
     return answer;
@@ -201,7 +206,7 @@ export class TokenRequests implements Requester {
   async #sendRelease(heir?: string): Promise<boolean> {
     const isLast = this.acquires.isOver;
     const wasHeld = checkedBoolean(await this.session.store.release(this.name, this.token, heir));
-    this.#isReleased ||= isLast;
+    this.#isFree ||= isLast;
     return wasHeld;
   }
 }

@@ -4,7 +4,7 @@ import { Admission } from './admission.js';
 import { Background } from './background.js';
 import { Groups } from './groups.js';
 import { LocalLocks } from './local-locks.js';
-import { ReleaseLine } from './release-line.js';
+import { ReleaseLines } from './release-line.js';
 import { RetryThrottle } from './retry-throttle.js';
 import { SharedTries } from './shared-tries.js';
 import { Suspects } from './suspects.js';
@@ -34,9 +34,7 @@ export class Session {
   readonly admission: Admission;
   readonly tries = new SharedTries();
   readonly groups: Groups;
-  /** The clean-ups after failed requests. Their releases may hang, so all other clean-ups have a line of their own. */
-  readonly failedReleases = new ReleaseLine();
-  readonly healthyReleases = new ReleaseLine();
+  readonly releaseLines = new ReleaseLines();
   readonly retries = new RetryThrottle();
 
   // These times are by the monotonic clock.

@@ -132,12 +132,17 @@ export class JointTries {
       const ms = Math.max(wait, longestHoldUp);
       const outcome = await withDeadline(ms, signal, (end) => group.read(take, end));
       if (outcome !== 'skipped') this.#isSerial = outcome !== 'granted';
-      else if (kept > 0 || this.#first?.state === 'leased') this.#session.groups.pauseChains();
+      else if (kept > 0 || this.#wasFirstGranted(start)) this.#session.groups.pauseChains();
     } catch (error) {
       const claim = (group.claims[kept] ?? group.claims.at(-1)) as Claim;
       publishAbandoned(claim, start, signal?.aborted ? 'abort' : 'store-error');
       throw error;
     }
+  }
+
+  /** Whether the attempt that a chain has followed was granted. After a refusal, its claim may have asked again. */
+  #wasFirstGranted(chainSentAt: Moment): boolean {
+    return this.#first?.state === 'leased' && this.#first.sentAt <= chainSentAt;
   }
 
   /** The claim with which the last group has tried that lock. */

@@ -46,6 +46,8 @@ async function suspect(claims: readonly Claim[], signal: AbortSignal | undefined
   for (const claim of claims) claim.abandon({ isSuspect: true });
   for (const claim of claims) {
     if (claim.stallsIn > 0)
-      await withDeadline(claim.stallsIn, signal, (end) => Promise.race([claim.settled(), end]));
+      await withDeadline(claim.stallsIn, signal, (end) =>
+        Promise.race([claim.noneInFlight(), end]),
+      );
   }
 }

@@ -192,3 +192,16 @@ test('a subclass that replaces acquire gets no chained attempts, since it may dr
   await clock.passing(tryAcquireAll(store, names));
   assert.deepEqual(store.rounds, [1, 1, 1, 1, 1]);
 });
+
+test('a chain that is skipped behind a refusal with a place does not cost later calls their chains', async () => {
+  // The second wait finds the watch of the first still open, so its first attempt gets a place.
+  for (const _ of [1, 2]) {
+    await memory.acquire('a', thief, 100);
+    const leases = await clock.passing(acquireAll(store, [...'abc']));
+    await clock.passing(leases.release());
+    await clock.advance(100);
+  }
+  const start = clock.monotonic();
+  assert.ok(await clock.passing(tryAcquireAll(store, [...'xyz'])));
+  assert.equal(clock.monotonic() - start, roundTrip);
+});

@@ -4,7 +4,13 @@ import assert from 'node:assert/strict';
 import { beforeEach, type TestContext, test } from 'node:test';
 import { pause } from '../../../src/base/time/clock.js';
 import { Claim } from '../../../src/claim/claim.js';
-import { acquire, settled, subscribe, tryAcquire } from '../../../src/index.js';
+import {
+  AcquireTimeoutError,
+  acquire,
+  settled,
+  subscribe,
+  tryAcquire,
+} from '../../../src/index.js';
 import { withdrawn } from '../../../src/session/admission.js';
 import { lockOf } from '../../../src/session/session.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
@@ -60,6 +66,15 @@ test('the next caller does not overtake the release of such a grant', async () =
   assert.equal(store.refusals, 0);
 });
 
+test('on a distant store, such a grant counts as "held" for the next caller', async () => {
+  store.fates.import = answeredAfter(300);
+  const abort = new AbortController();
+  const first = assert.rejects(acquire(store, 'import', { signal: abort.signal }));
+  const second = assert.rejects(acquire(store, 'import', { wait: 450 }), AcquireTimeoutError);
+  abort.abort();
+  await clock.passing(Promise.all([first, second]));
+});
+
 test('a listener that aborts the wait at its grant does not cost the caller its lease', async (t) => {
   const abort = new AbortController();
   t.after(subscribe('granted', () => abort.abort()));
@@ -89,8 +104,8 @@ test('a claim that a caller has taken cannot be abandoned, even while its lock o
   await clock.passing(claim.ask());
   claim.take(() => 'a lease');
   claim.abandon({ isSuspect: true });
-  await clock.passing(claim.expireIn(1_000, 5_000));
-  claim.releaseLater(1_000);
+  await clock.passing(claim.releaseAfter(1_000, 5_000));
+  claim.ensureFreeAfter(1_000);
   claim.abandon();
   await clock.advance(500);
   assert.equal(await isFree(memory, 'import'), false);

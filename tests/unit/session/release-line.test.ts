@@ -1,8 +1,11 @@
 /** The releases for a server that hangs do not hold up those for a server that answers, as in a cluster. */
+
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { beforeEach, test } from 'node:test';
-import { type LockStore, settled, tryAcquire, tryAcquireAll } from '../../../src/index.js';
+import { Claim } from '../../../src/claim/claim.js';
+import { acquire, type LockStore, settled, tryAcquire, tryAcquireAll } from '../../../src/index.js';
+import { lockOf } from '../../../src/session/session.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { isFree, thief } from '../../../src/testing/fixture.js';
 import { useFakeClock } from '../../support/fake-clock.js';
@@ -92,6 +95,33 @@ test('the locks of a refused tryAcquireAll are released 20 at a time, while the 
   assert.equal(releases.length, 20);
   await clock.advance(200);
   assert.equal(releases.length, 50);
+});
+
+for (const places of [1, 60]) {
+  test(`a refused tryAcquireAll frees its locks within a second, beside ${places} places whose releases hang`, async () => {
+    await fillLine();
+    const terms = { ttl: 600_000, timeout: 5_000, limit: 1 };
+    for (const name of namesLike('sick place', places))
+      Claim.heir(lockOf(store, name), terms, 600_000).abandon();
+    // A single release has just timed out by then.
+    if (places === 1) await clock.advance(5_005);
+    await memory.acquire('z', thief, 600_000);
+    assert.equal(await clock.passing(tryAcquireAll(store, ['x', 'z'])), null);
+    await clock.advance(1_000);
+    assert.ok(await isFree(memory, 'x'));
+  });
+}
+
+test('the releases of untaken grants leave room for renewals', async () => {
+  store = { ...store, maxAttemptsInFlight: 3 };
+  fates.release = replyAfter(1_000);
+  const calls = namesLike('x', 30).map((name) => acquire(store, name, { wait: 5 }));
+  await clock.passing(Promise.allSettled(calls));
+  for (const name of namesLike('y', 30)) {
+    acquire(store, name, { wait: 5 }).catch(() => {});
+    await clock.advance(20);
+  }
+  assert.equal(releases.length, 3);
 });
 
 test('an aborted try sends two releases at most', async () => {
