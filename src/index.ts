@@ -3,6 +3,14 @@
  *
  * @module dlock-js
  */
+
+// The core has five folders, and each uses only those below it:
+//
+// - api/      the functions below
+// - waiting/  the callers of this process that wait for a lock, and when they ask the store
+// - lease/    a lock that a caller holds: its renewal, its loss and its release
+// - claim/    one token, from its first request until the store has nothing left for it
+// - session/  what this process knows about one store
 export { acquire, tryAcquire } from './api/acquire.js';
 export { adopt } from './api/adopt.js';
 export { acquireAll, tryAcquireAll } from './api/all/index.js';

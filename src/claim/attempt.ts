@@ -1,7 +1,7 @@
 /** The way of an attempt to the store: under one time limit, through the shared tries and the admission. */
 import type { StoreError } from '../base/errors/errors.js';
 import type { Moment } from '../base/time/clock.js';
-import type { Caller } from '../session/admission.js';
+import type { Caller } from '../session/load/admission.js';
 import type { Attempt, PreviousAttempt } from '../store.js';
 import { type Requester, request } from './request.js';
 

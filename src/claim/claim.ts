@@ -18,7 +18,7 @@
 import { Context } from '../base/context.js';
 import { publish, publishAbandoned } from '../base/events.js';
 import { idlePause, type Moment, now } from '../base/time/clock.js';
-import { withdrawn } from '../session/admission.js';
+import { withdrawn } from '../session/load/admission.js';
 import type { Lock, Session } from '../session/session.js';
 import type { Attempt } from '../store.js';
 import type { Refusal } from './answers.js';

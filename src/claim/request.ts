@@ -5,7 +5,7 @@ import { isRefusedAfterWrite } from '../base/errors/set-up.js';
 import type { Subject } from '../base/events.js';
 import { clock, type TimerKind } from '../base/time/clock.js';
 import { TimeLimit } from '../base/time/time-limit.js';
-import { type Caller, NotSent, withdrawn } from '../session/admission.js';
+import { type Caller, NotSent, withdrawn } from '../session/load/admission.js';
 import type { Lock } from '../session/session.js';
 import { noAnswer, reportStoreError } from './store-errors.js';
 

@@ -6,7 +6,7 @@ import { type Operation, reasonOf, StoreError } from '../base/errors/errors.js';
 import { escapedMessage } from '../base/errors/escaped.js';
 import { textWithoutSecrets, withoutSecrets } from '../base/errors/hidden-secrets.js';
 import { publish, type Subject } from '../base/events.js';
-import { NotSent } from '../session/admission.js';
+import { NotSent } from '../session/load/admission.js';
 import type { LockStore } from '../store.js';
 
 export function noAnswer(store: LockStore, timeout: number): Error {

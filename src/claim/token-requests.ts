@@ -2,7 +2,7 @@
 import { PendingExtensions, PendingRequests } from '../base/pending.js';
 import { type Moment, now, type TimerKind } from '../base/time/clock.js';
 import { newToken, tokenAfter } from '../base/token.js';
-import type { Caller } from '../session/admission.js';
+import type { Caller } from '../session/load/admission.js';
 import type { Lock, Session } from '../session/session.js';
 import { stallAfter } from '../session/stall.js';
 import type { Attempt, ChainedAcquire, LeaseOwner, PreviousAttempt } from '../store.js';

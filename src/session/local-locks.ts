@@ -12,13 +12,13 @@ export interface LocalLease {
   /** When the lease expires, unless it is renewed. */
   readonly deadline: Moment;
   /** Finds out soon, by a renewal, whether the store still has the lock. */
-  doubt(): void;
+  recheck(): void;
 }
 
 /**
- * The queue of callers in this process for a lock, as far as the leases and claims on that lock need it.
+ * `LocalQueue` of `waiting/`, as far as the leases and claims on that lock need it.
  */
-export interface Successors {
+export interface LockQueue {
   /**
    * Called right before the release of an exclusive lease: decides whether the lock goes to the next caller in this
    * process, and returns the token with which that caller will ask. The store reserves the lock for that token.
@@ -27,7 +27,7 @@ export interface Successors {
   /**
    * A lease has ended, and has been removed from the leases of this process.
    *
-   * @param release the request that releases it, which has just been sent. Undefined if the lease was lost.
+   * @param release the request that releases it, which has just been sent. Undefined if none was sent, as after a loss.
    * @param after for how many milliseconds the store still keeps the lock taken.
    */
   leaseEnded(lease: LocalLease, release?: Promise<boolean>, after?: number): void;
@@ -41,7 +41,7 @@ export interface Successors {
 export class LocalLock {
   /** The leases that this process holds: at most one, unless the lock is shared. */
   readonly leases: LocalLease[] = [];
-  queue: Successors | undefined;
+  queue: LockQueue | undefined;
   readonly #forget: (cause?: 'lost') => void;
 
   constructor(forget: (cause?: 'lost') => void) {
@@ -70,7 +70,7 @@ export class LocalLock {
  */
 const linger = 20;
 
-/** Tells the store when it has such locks, and casts doubt on their leases when one of its connections has broken. */
+/** Tells the store when it has such locks, and has their leases renewed soon after one of its connections has broken. */
 export class LocalLocks {
   readonly #store: LockStore;
   /**
@@ -107,18 +107,19 @@ export class LocalLocks {
     this.#byName[name] = lock;
     this.#count += 1;
     hints?.countLocks(1);
-    this.#stopListening ??= hints?.onBreak?.(this.#doubtAll);
+    this.#stopListening ??= hints?.onBreak?.(this.#recheckAll);
     return lock;
   }
 
-  readonly #doubtAll = (): void => {
-    for (const { leases } of Object.values(this.#byName)) for (const lease of leases) lease.doubt();
+  readonly #recheckAll = (): void => {
+    for (const { leases } of Object.values(this.#byName))
+      for (const lease of leases) lease.recheck();
   };
 
   readonly #endLinger = (): void => {
     this.#lingering = undefined;
     this.#stopListening?.();
     const { hints } = internalsOf(this.#store);
-    this.#stopListening = this.#count > 0 ? hints?.onBreak?.(this.#doubtAll) : undefined;
+    this.#stopListening = this.#count > 0 ? hints?.onBreak?.(this.#recheckAll) : undefined;
   };
 }

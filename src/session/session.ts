@@ -1,49 +1,52 @@
 import { internalsOf } from '../base/internals.js';
+import { clock } from '../base/time/clock.js';
 import type { LockStore, StoreInternals } from '../store.js';
-import { Admission } from './admission.js';
 import { Background } from './background.js';
-import { Groups } from './groups.js';
+import { Admission } from './load/admission.js';
+import { GroupLimits } from './load/group-limits.js';
+import { PollBudget } from './load/poll-budget.js';
+import { ReleaseLines } from './load/release-lines.js';
+import { RetryThrottle } from './load/retry-throttle.js';
+import { SharedTries } from './load/shared-tries.js';
 import { LocalLocks } from './local-locks.js';
-import { ReleaseLines } from './release-line.js';
-import { RetryThrottle } from './retry-throttle.js';
-import { SharedTries } from './shared-tries.js';
 import { Suspects } from './suspects.js';
 
-/** A lock of a store. */
+/** Names a lock: its store, and its name there. */
 export interface Lock {
   readonly session: Session;
   readonly name: string;
 }
 
+/**
+ * A resting store needs up to this many milliseconds to log in. That includes the time after which an opened store falls
+ * back to its old client, or tries a second login.
+ */
+const loginTime = 3_000;
+
 const sessions = new WeakMap<LockStore, Session>();
 
 /**
- * All that the core knows about one store. A wrapper around a store is another object, so its callers share no queue
- * or limit with those of the inner store.
+ * All that the core knows about one store. It is not a connection: it lasts as long as the store object. A wrapper around
+ * a store is another object, so its callers share no queue or limit with those of the inner store.
  */
 export class Session {
   readonly store: LockStore;
   /** The leases of this process, and its callers that wait for a lock. */
   readonly locks: LocalLocks;
-  /** The failed claims of this process that may still hold a lock. */
+  /** The claims of this process that may still hold a lock after a failure. */
   readonly suspects = new Suspects();
   /** The work that may still take or release a lock, although no caller waits for it. */
   readonly background = new Background();
 
-  // The other members keep the process from sending more requests than the store and its client can take.
+  // These members only spare the store and its client. Mutual exclusion depends on none of them.
   readonly admission: Admission;
   readonly tries = new SharedTries();
-  readonly groups: Groups;
+  readonly groupLimits: GroupLimits;
   readonly releaseLines = new ReleaseLines();
   readonly retries = new RetryThrottle();
+  readonly polls = new PollBudget();
 
-  // These times are by the monotonic clock.
-  /** Until when the store may be logging in after a rest (`waiting/waiter.ts`). */
-  loginEnd = -Infinity;
-  /** Until when the planned polls have used up the store's time (`waiting/pacing/foreign-polls.ts`). */
-  pollsBookedUntil = -Infinity;
-  /** When a call may next warn that it keeps waiting for the store (`api/outages.ts`). */
-  nextWarningAt = -Infinity;
+  #loginEnd = -Infinity;
 
   static of(store: LockStore): Session {
     return sessions.get(store) ?? new Session(store);
@@ -53,12 +56,21 @@ export class Session {
     this.store = store;
     this.locks = new LocalLocks(store);
     this.admission = new Admission(store);
-    this.groups = new Groups(store, this.admission);
+    this.groupLimits = new GroupLimits(store, this.admission);
     sessions.set(store, this);
   }
 
   get internals(): StoreInternals {
     return internalsOf(this.store);
+  }
+
+  /**
+   * Call it when a wait begins. Returns until when the store may be logging in, by the monotonic clock. A login also
+   * delays the waits that follow, such as the wait for the next lock of `acquireAll`.
+   */
+  expectLogin(): number {
+    if (this.internals.hints?.isResting?.()) this.#loginEnd = clock.monotonic() + loginTime;
+    return this.#loginEnd;
   }
 }
 

@@ -1,11 +1,14 @@
 /**
- * Keeps a call from being told "held" because of a failed request of its own process. The claim of such a request is a
- * *suspect* until the store has answered its release (`claim/clean-up.ts`). After an outage, the next release in the
- * background is seconds away, so a refused call releases the suspects of its lock at once:
+ * Keeps a call from being told "held" because of its own process. A claim without a lease is a *suspect* if one of its
+ * requests has failed, or if its grant came too late for its caller. It stays one until the store has answered its release
+ * (`claim/clean-up.ts`). Other abandoned claims are common on a healthy store, and as suspects would slow down the tries
+ * beside them.
+ *
+ * After an outage, the next release in the background is seconds away. So a refused call releases the suspects at once:
  *
  * - A try awaits the releases, and asks once more, all within its time limit (`claim/attempt.ts`).
  * - A wait goes on meanwhile, and does not count the refusal as proof that the lock is held (`waiting/evidence.ts`).
- *   `outcomeOf` in `api/acquire.ts` decides whether a wait that runs out then ends with an error.
+ *   `nullIfHeld` in `api/acquire.ts` decides whether a wait that runs out then ends with an error.
  */
 import type { TimerKind } from '../base/time/clock.js';
 
@@ -30,18 +33,18 @@ type Registry = Map<string, Set<Suspect>>;
 
 export class Suspects {
   readonly #granted: Registry = new Map();
-  readonly #unanswered: Registry = new Map();
+  readonly #ungranted: Registry = new Map();
   /** The releases that `release` has in flight. The callers of a lock share them. */
   readonly #releases = new Map<Suspect, Promise<boolean>>();
 
   add(suspect: Suspect): void {
     const { name, wasGranted } = suspect;
-    const registry = wasGranted ? this.#granted : this.#unanswered;
+    const registry = wasGranted ? this.#granted : this.#ungranted;
     registry.set(name, (registry.get(name) ?? new Set<Suspect>()).add(suspect));
   }
 
   delete(suspect: Suspect): void {
-    for (const registry of [this.#granted, this.#unanswered]) {
+    for (const registry of [this.#granted, this.#ungranted]) {
       const suspects = registry.get(suspect.name);
       if (suspects?.delete(suspect) && suspects.size === 0) registry.delete(suspect.name);
     }
@@ -49,7 +52,7 @@ export class Suspects {
 
   /** Whether the lock has any suspect, even one that was just aborted, or that the store has refused after all. */
   has(name: string): boolean {
-    return this.#granted.has(name) || this.#unanswered.has(name);
+    return this.#granted.has(name) || this.#ungranted.has(name);
   }
 
   /** Whether this process has had the lock, and may still hold it because a request has failed. */
@@ -89,7 +92,7 @@ export class Suspects {
   #likeliest(name: string): Suspect[] {
     const found: Suspect[] = [];
     if (!this.has(name)) return found;
-    for (const registry of [this.#granted, this.#unanswered]) {
+    for (const registry of [this.#granted, this.#ungranted]) {
       for (const suspect of registry.get(name) ?? []) {
         if (suspect.mayCauseRefusal && found.push(suspect) === mostSuspects) return found;
       }

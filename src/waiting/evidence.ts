@@ -5,14 +5,7 @@
 
 import { type Moment, now } from '../base/time/clock.js';
 import type { Lock } from '../session/session.js';
-import type { Waiter } from './waiter.js';
-
-/**
- * - `held`: the lock was certainly held, by anybody.
- * - `inDoubt`: the store has refused it, but maybe only because of a suspect.
- * - `unknown`: nothing shows that it was held.
- */
-export type Knowledge = 'held' | 'inDoubt' | 'unknown';
+import type { Refused, Waiter } from './waiter.js';
 
 export class Evidence {
   readonly #lock: Lock;
@@ -28,8 +21,8 @@ export class Evidence {
     this.#askAgain = askAgain;
   }
 
-  /** What is known about the time from `moment` on. */
-  since(moment: Moment): Knowledge {
+  /** What is known about the time from `moment` on. `unknown`: nothing shows that the lock was held. */
+  since(moment: Moment): Refused | 'unknown' {
     if (this.#heldUntil >= moment) return 'held';
     return this.#doubtedAt >= moment ? 'inDoubt' : 'unknown';
   }

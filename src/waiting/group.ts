@@ -58,9 +58,9 @@ export class Group {
     offer: (claim: Claim, index: number) => void,
     end?: Promise<void>,
   ): Promise<GroupOutcome> {
-    const { groups } = this.#session;
+    const { groupLimits } = this.#session;
     let pauseAt: number | undefined;
-    groups.count(this.#members.length);
+    groupLimits.count(this.#members.length);
     try {
       for (const [index, { claim, answer }] of this.#members.entries()) {
         const attempt = await (end ? Promise.race([answer, end]) : answer);
@@ -74,7 +74,7 @@ export class Group {
       }
       return 'granted';
     } finally {
-      groups.count(-this.#members.length);
+      groupLimits.count(-this.#members.length);
       this.abandon();
     }
   }

@@ -10,7 +10,7 @@ import { clock, type Moment, now, oneLoopIteration } from '../base/time/clock.js
 import type { Claim } from '../claim/claim.js';
 import { HeldLease } from '../lease/lease.js';
 import type { ResolvedOptions } from '../lease/options.js';
-import { withdrawn } from '../session/admission.js';
+import { withdrawn } from '../session/load/admission.js';
 import type { Lock } from '../session/session.js';
 import type { Attempt } from '../store.js';
 
@@ -21,22 +21,23 @@ import type { Attempt } from '../store.js';
 const finalAskMargin = 250;
 /** If the time limit of a request ends this many milliseconds too late, the process was paused. */
 const shortestPause = 100;
-/**
- * If a resting store must log in before it can answer, a wait may be prolonged to this many milliseconds. That includes
- * the time after which an opened store falls back to its old client, or tries a second login.
- */
-const loginTime = 3_000;
 
 /** Whether a request that was made at `start` has failed so long after its time limit that the process was paused. */
 export function wasPausedSince(start: Moment, { timeout }: ResolvedOptions): boolean {
   return now() - start > timeout + shortestPause;
 }
 
+/**
+ * - `held`: the lock was certainly held, by anybody.
+ * - `inDoubt`: the store has refused it, but maybe only because of a suspect.
+ */
+export type Refused = 'held' | 'inDoubt';
+
 /** The local queue, as a waiter knows it. */
 interface Queue {
   /** The waiter's whole `wait` has passed. The queue must end the wait, or prolong it. */
   timedOut(waiter: Waiter): void;
-  /** The wait has ended, with a lease, with null or with an error. */
+  /** The wait has ended, with any outcome. */
   ended(waiter: Waiter): void;
 }
 
@@ -49,21 +50,19 @@ export class Waiter implements Linked<Waiter> {
   /** When the store is asked for this caller for the last time, by the monotonic clock. */
   readonly finalAsk: number;
   /**
-   * The lease, or null if the lock was still held after `wait`. Rejects with the reason of `signal`, with the error of
+   * The lease, or what was known of the lock when `wait` ran out. Rejects with the reason of `signal`, with the error of
    * an attempt, or with a StoreError if the store had not answered for this caller by then.
    */
-  readonly outcome: Promise<HeldLease | null>;
+  readonly outcome: Promise<HeldLease | Refused>;
   readonly lock: Lock;
   /** The claim that has last asked for this caller. */
   claim: Claim | undefined;
-  /** Whether the wait has run out after the lock was certainly held, and not just by a failed request of this process. */
-  hasMetHolder = false;
   readonly #queue: Queue;
   readonly #waitEnd: Alarm;
   readonly #stopListening: (() => void) | undefined;
   /** Until when the wait may be prolonged for a login of the store, by the monotonic clock. */
   readonly #loginEnd: number;
-  #resolve = (_lease: HeldLease | null) => {};
+  #resolve = (_outcome: HeldLease | Refused) => {};
   #reject = (_error: unknown) => {};
   #hadLastChance = false;
   #isOver = false;
@@ -76,10 +75,7 @@ export class Waiter implements Linked<Waiter> {
     this.options = options;
     this.#queue = queue;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, finalAskMargin);
-    const { session } = lock;
-    // A login also delays the waits that follow, such as the wait for the next lock of `acquireAll`.
-    if (session.internals.hints?.isResting?.()) session.loginEnd = clock.monotonic() + loginTime;
-    this.#loginEnd = session.loginEnd;
+    this.#loginEnd = lock.session.expectLogin();
     this.outcome = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -140,9 +136,8 @@ export class Waiter implements Linked<Waiter> {
     });
   }
 
-  /** Ends the wait because the lock is still held. */
-  giveUp(): void {
-    this.#end(() => this.#resolve(null));
+  giveUp(known: Refused): void {
+    this.#end(() => this.#resolve(known));
   }
 
   reject(error: unknown): void {

@@ -69,7 +69,7 @@ export class FailedReleases {
     if (failed.length > 0) this.#world.log('call after a failed release', call.process.name);
   }
 
-  /** Leaves out the exceptions of "Suspects" in INTERNALS.md: quorums, waits without `waitForStore`, and unnoticed late requests. */
+  /** Leaves out the exceptions of "After an outage" in docs/guarantees.md: quorums, waits without `waitForStore`, and unnoticed late requests. */
   reportedHeld(call: Call, name: string): void {
     const { process, queue, waitForStore, what } = call;
     const isPlainWait = (queue !== undefined || what === 'acquireAll') && !waitForStore;

@@ -65,8 +65,8 @@ export const outageMutants: readonly Mutant[] = [
   {
     name: 'a wait through an outage takes a failed request for another holder',
     file: 'api/acquire.ts',
-    text: '!(hasMetNoHolder || lock.session.suspects.has(lock.name))',
-    replacement: 'true',
+    text: "known === 'inDoubt' || session.suspects.has(name)",
+    replacement: 'false',
   },
   {
     name: 'an aborted attempt is a suspect at once',

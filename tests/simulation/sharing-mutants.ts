@@ -29,14 +29,14 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a new lease removes the earlier ones from the records of the process',
     file: 'lease/state.ts',
-    text: 'this.#lock.leases.push(this);',
-    replacement: 'this.#lock.leases.splice(0, Infinity, this);',
+    text: 'this.#local.leases.push(this);',
+    replacement: 'this.#local.leases.splice(0, Infinity, this);',
   },
   {
     name: 'a shared lease is passed on within its process',
     file: 'lease/state.ts',
-    text: 'return this.isExclusive ? this.#lock.queue?.chooseHeir() : undefined;',
-    replacement: 'return this.#lock.queue?.chooseHeir();',
+    text: 'return this.isExclusive ? this.#local.queue?.chooseHeir() : undefined;',
+    replacement: 'return this.#local.queue?.chooseHeir();',
   },
   {
     name: 'a shared request asks for an exclusive lock',
@@ -113,8 +113,8 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a process keeps asking with bursts, and takes no place in the queue after a refusal',
     file: 'waiting/bursts.ts',
-    text: 'options.limit > 1 && this.#isUnbroken && this.#session',
-    replacement: 'options.limit > 1 && this.#session',
+    text: 'this.#isUnbroken &&',
+    replacement: '',
   },
   {
     name: 'a burst includes writers',

@@ -41,18 +41,18 @@ export class JointTries {
   }
 
   get #shareOfQueue(): number {
-    return this.#session.groups.most.severalLocks;
+    return this.#session.groupLimits.most.severalLocks;
   }
 
   get #mayChain(): boolean {
     if (this.#options.limit > 1) return false;
     // `end` may release all the locks at once, so they must fit into the client's queue.
     if (this.#names.length > this.#shareOfQueue) return false;
-    return this.#session.groups.mayChain;
+    return this.#session.groupLimits.mayChain;
   }
 
   get #startsWithChain(): boolean {
-    return this.#session.groups.most.startsTogether === true && this.#mayChain;
+    return this.#session.groupLimits.most.startsTogether === true && this.#mayChain;
   }
 
   /** Chains tries behind the attempt on the first lock, if that has just been sent. */
@@ -80,7 +80,7 @@ export class JointTries {
   /** The names end before a lock that this process holds or waits for, since a try would overtake its callers. */
   #namesFrom(from: number, most = Infinity): string[] {
     const names = this.#names;
-    const spare = this.#session.groups.room('severalLocks', this.#options);
+    const spare = this.#session.groupLimits.room('severalLocks', this.#options);
     const last = Math.min(names.length, from + spare, from + most);
     let end = from;
     while (end < last && !this.#session.locks.find(names[end] as string)) end += 1;
@@ -108,7 +108,7 @@ export class JointTries {
     return claim.ask(previous && { previous, signal }).catch((error) => {
       // A proxy may reject just the chain, in words that the store does not know.
       const mayBeRejected = previous && !signal?.aborted && now() - start < timeout / 2;
-      if (mayBeRejected) this.#session.groups.pauseChains();
+      if (mayBeRejected) this.#session.groupLimits.pauseChains();
       if (mayBeRejected || wasPausedSince(start, this.#options)) return undefined;
       throw error;
     });
@@ -132,7 +132,7 @@ export class JointTries {
       const ms = Math.max(wait, longestHoldUp);
       const outcome = await withDeadline(ms, signal, (end) => group.read(take, end));
       if (outcome !== 'skipped') this.#isSerial = outcome !== 'granted';
-      else if (kept > 0 || this.#wasFirstGranted(start)) this.#session.groups.pauseChains();
+      else if (kept > 0 || this.#wasFirstGranted(start)) this.#session.groupLimits.pauseChains();
     } catch (error) {
       const claim = (group.claims[kept] ?? group.claims.at(-1)) as Claim;
       publishAbandoned(claim, start, signal?.aborted ? 'abort' : 'store-error');

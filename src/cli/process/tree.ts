@@ -17,7 +17,10 @@ import {
   withDescendants,
 } from './list.js';
 
-/** The variable that holds the marks: one for each dlock around a process, the outermost first. */
+/**
+ * The variable that holds the marks by which dlock finds a command's processes: one for each dlock
+ * around a process, the outermost first.
+ */
 export const markVariable = 'DLOCK_RUN';
 
 /** The process of the command itself. */

@@ -24,7 +24,7 @@ import {
   extendingEach,
   extendShare,
   freeEach,
-  handOver,
+  freeOrReserve,
   returnRefusal,
   skipUnlessPrevious,
 } from './lua/branches.js';
@@ -35,7 +35,10 @@ import { Requests } from './requests.js';
 
 export type { RedisClient, RedisCommand, RedisStoreOptions };
 
-/** Takes the lock if its key is missing. A token that already holds it has lost the first reply, and is granted it again. */
+/**
+ * Takes the lock if its key is missing. A token that already holds it has lost the first reply, and is granted it again.
+ * Callers that wait in the lock's queue, or share the lock, use the longer script in `lua/waiting.ts`.
+ */
 const tryScript = script(`
 local lock, fenceKey, previous = unpack(KEYS)
 local token, ttl, checksEviction, previousToken = unpack(ARGV)${refusingEviction}${skipUnlessPrevious}
@@ -71,7 +74,7 @@ end`;
 const releaseScript = script(`
 local lock, queue, places, holders = unpack(KEYS)
 local token, channel, heir = unpack(ARGV)${free}
-if not heir and free(lock, queue, token, channel) == 1 then return 1 end ${handOver}`);
+if not heir and free(lock, queue, token, channel) == 1 then return 1 end ${freeOrReserve}`);
 
 const batchReleaseScript = script(free + freeEach);
 
@@ -131,7 +134,7 @@ export class RedisStore implements LockStore {
 
   acquire(name: string, token: string, ttl: number, patience?: number): Promise<Attempt>;
   acquire(name: string, token: string, ttl: number, patience?: number, previous?: PreviousAttempt) {
-    if (patience !== undefined) return this.acquireShared(name, token, ttl, 1, patience);
+    if (patience !== undefined) return this.#requests.waitOrShare(name, token, ttl, 1, patience);
     return this.#requests.try(name, token, ttl, previous);
   }
 

@@ -6,19 +6,16 @@
  * handed the lease over.
  */
 
-import { clock } from '../../base/time/clock.js';
 import { spread } from '../../base/time/pauses.js';
 import { foreignHolder } from '../../base/token-format.js';
 import type { Refusal } from '../../claim/answers.js';
-import type { Session } from '../../session/session.js';
+import type { PollBudget } from '../../session/load/poll-budget.js';
 import type { PollingBackoff } from './polling-backoff.js';
 
 /** The longest pause, unless many locks are polled. By default, redlock asks every 200 milliseconds. */
 const longestPause = 250;
 /** For how long one holder is polled. It may be a leader, and stay for months. */
 const longestPolling = 40_000;
-/** Each poll uses up this much of its store's time, so all locks of a store share 500 polls a second. */
-const timePerPoll = 2;
 
 export function hasForeignHolder({ holder }: Refusal): boolean {
   return typeof holder === 'string' && holder.startsWith(foreignHolder);
@@ -29,11 +26,13 @@ export function hasForeignHolder({ holder }: Refusal): boolean {
  *
  * @param usual the pause after which the process would ask anyway. It is returned if no earlier poll is possible.
  */
-export function planForeignPoll(session: Session, backoff: PollingBackoff, usual: number): number {
-  const present = clock.monotonic();
-  const backlog = Math.max(0, session.pollsBookedUntil - present);
-  const pause = Math.max(backlog, Math.min(backoff.pollPause(), spread(longestPause)));
+export function planForeignPoll(
+  budget: PollBudget,
+  backoff: PollingBackoff,
+  usual: number,
+): number {
+  const pause = Math.max(budget.backlog, Math.min(backoff.pollPause(), spread(longestPause)));
   if (pause >= usual || backoff.heldFor > longestPolling) return usual;
-  session.pollsBookedUntil = present + backlog + timePerPoll;
+  budget.book();
   return pause;
 }

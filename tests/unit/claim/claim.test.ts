@@ -11,7 +11,7 @@ import {
   subscribe,
   tryAcquire,
 } from '../../../src/index.js';
-import { withdrawn } from '../../../src/session/admission.js';
+import { withdrawn } from '../../../src/session/load/admission.js';
 import { lockOf } from '../../../src/session/session.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { isFree, thief } from '../../../src/testing/fixture.js';

@@ -89,7 +89,7 @@ return answers`;
  *
  * Needs the keys and arguments of `releaseScript`.
  */
-export const handOver = `
+export const freeOrReserve = `
 ${basics}${queueing}${settling}${calling}
 local held = call('GET', lock)
 local wasFirst = first() == id

@@ -2,9 +2,9 @@
  * Sends the releases of clean-ups, a few at a time. In an outage every attempt fails, and each needs a release. All these
  * releases together would fill the queue of the client, and burden a server in trouble.
  */
-import { outsideCallers } from '../base/context.js';
-import { clock } from '../base/time/clock.js';
-import { growingPauses } from '../base/time/pauses.js';
+import { outsideCallers } from '../../base/context.js';
+import { clock } from '../../base/time/clock.js';
+import { growingPauses } from '../../base/time/pauses.js';
 
 type Release = () => Promise<unknown>;
 

@@ -1,13 +1,13 @@
 /**
- * Limits how many attempts a store has in flight. The others wait here, and not in the store's client: so renewals and
- * releases, which skip this line, find a free connection, and an attempt whose caller has given up is never sent.
+ * Limits how many attempts a store has in flight. The others wait here, and not in the store's client: so the renewals and
+ * releases of leases, which skip this line, find a free connection, and an attempt whose caller has given up is never sent.
  */
 
-import { Context } from '../base/context.js';
-import { internalsOf } from '../base/internals.js';
-import { Line, type Linked } from '../base/line.js';
-import { clock, type Moment, now, oneLoopIteration, pause } from '../base/time/clock.js';
-import type { LockStore } from '../store.js';
+import { Context } from '../../base/context.js';
+import { internalsOf } from '../../base/internals.js';
+import { Line, type Linked } from '../../base/line.js';
+import { clock, type Moment, now, oneLoopIteration, pause } from '../../base/time/clock.js';
+import type { LockStore } from '../../store.js';
 import { LineLimit } from './line-limit.js';
 
 /** The caller of a request. */
@@ -33,18 +33,18 @@ export const withdrawn = new NotSent('the caller has given up');
 const shareOfTimeout = 0.75;
 
 /**
- * After how many milliseconds a request no longer counts as in flight. A store ends a request about a second after its
+ * After how many milliseconds a request is written off, and no longer counts as in flight. A store ends a request about a second after its
  * `timeout`, so a request that takes much longer may never end.
  */
-const abandonedAfter = (timeout: number) => timeout + 1_500;
+const writtenOffAfter = (timeout: number) => timeout + 1_500;
 
 /**
- * A client keeps each abandoned request in memory. If it has ended no request while this many were abandoned, its server
- * is frozen. From then on, it gets only one further request in each `abandonedAfter`.
+ * A client keeps each such request in memory. If it has ended no request while this many were written off, its server
+ * is frozen. From then on, it gets only one further request in each `writtenOffAfter`.
  *
  * A cluster gets many more. If one node is frozen, its requests may far outnumber those that the others would answer.
  */
-const mostAbandoned = (store: LockStore) => (internalsOf(store).isSharded ? 3_000 : 100);
+const mostWrittenOff = (store: LockStore) => (internalsOf(store).isSharded ? 3_000 : 100);
 
 /**
  * How many attempts in a row may pass a background release. After an outage, each attempt that has failed needs such a
@@ -80,10 +80,10 @@ export class Admission {
   /** Whether the last request ended with an answer. This tells an overload from an outage. */
   #isAnswering = true;
   #answeredAt: Moment = -Infinity;
-  /** How many requests were abandoned since the client has ended one. */
-  #abandoned = 0;
-  /** When the last request was abandoned, by the monotonic clock. */
-  #abandonedAt = -Infinity;
+  /** How many requests were written off since the client has ended one. */
+  #writtenOff = 0;
+  /** When the last request was written off, by the monotonic clock. */
+  #writtenOffAt = -Infinity;
 
   constructor(store: LockStore) {
     this.#store = store;
@@ -96,7 +96,7 @@ export class Admission {
    */
   enter<T>(kind: Kind, caller: Caller, send: () => Promise<T>): Promise<T> {
     if ((this.#store.maxAttemptsInFlight ?? Infinity) === Infinity) return send();
-    if (!this.#hasRoom) this.#forgetAbandoned(caller.timeout);
+    if (!this.#hasRoom) this.#writeOffOld(caller.timeout);
     this.#sendNext();
     if (this.#hasRoom) return this.#send(send);
     const line = this.#lines[kind];
@@ -158,7 +158,7 @@ export class Admission {
   }
 
   #ended(sentAt: number, isAnswered: boolean): void {
-    this.#abandoned = 0;
+    this.#writtenOff = 0;
     this.#makeRoom(sentAt, isAnswered);
   }
 
@@ -171,13 +171,13 @@ export class Admission {
     this.#sendNext();
   }
 
-  #forgetAbandoned(timeout: number): void {
-    const oldest = clock.monotonic() - abandonedAfter(timeout);
+  #writeOffOld(timeout: number): void {
+    const oldest = clock.monotonic() - writtenOffAfter(timeout);
     while ((this.#inFlight[0] ?? Infinity) < oldest) {
-      const isFrozen = this.#abandoned >= mostAbandoned(this.#store);
-      if (isFrozen && this.#abandonedAt >= oldest) return;
-      this.#abandoned += 1;
-      this.#abandonedAt = clock.monotonic();
+      const isFrozen = this.#writtenOff >= mostWrittenOff(this.#store);
+      if (isFrozen && this.#writtenOffAt >= oldest) return;
+      this.#writtenOff += 1;
+      this.#writtenOffAt = clock.monotonic();
       this.#makeRoom(Number(this.#inFlight[0]), false);
     }
   }
@@ -229,7 +229,7 @@ export class Admission {
 
 /**
  * - `attempt`: the first request for a lock.
- * - `repetition`: that request again, after it has failed. It goes first, since the lock may have been taken.
+ * - `repetition`: that request again, after a failure or after the release of suspects. It goes first, since its time is running.
  * - `cleanUp`: a release in the background, for which no caller waits.
  */
 export type Kind = 'attempt' | 'repetition' | 'cleanUp';

@@ -2,9 +2,9 @@
  * Limits the attempts that are sent together: the bursts of shared locks, and the joint tries of `acquireAll`. All
  * groups on a store share these limits, or one lock would starve the others.
  */
-import { internalsOf } from '../base/internals.js';
-import { clock, type Moment, now } from '../base/time/clock.js';
-import type { LockStore, MostTogether } from '../store.js';
+import { internalsOf } from '../../base/internals.js';
+import { clock, type Moment, now } from '../../base/time/clock.js';
+import type { LockStore, MostTogether } from '../../store.js';
 import type { Admission } from './admission.js';
 
 /**
@@ -35,7 +35,7 @@ interface Growth {
 
 export type OnBurstEnd = (inFlight: number) => void;
 
-export class Groups {
+export class GroupLimits {
   readonly #store: LockStore;
   readonly #admission: Admission;
   #attempts = 0;

@@ -4,11 +4,11 @@
  * request, since the lock may have come free before its call.
  */
 
-import { Context } from '../base/context.js';
-import { clock, type Moment, now } from '../base/time/clock.js';
-import type { Attempt } from '../store.js';
+import { Context } from '../../base/context.js';
+import { clock, type Moment, now } from '../../base/time/clock.js';
+import type { Attempt } from '../../store.js';
+import { stallAfter } from '../stall.js';
 import type { Caller } from './admission.js';
-import { stallAfter } from './stall.js';
 
 /** The request of a caller that does not wait for the lock. */
 interface TryRequest {
