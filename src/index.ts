@@ -4,13 +4,16 @@
  * @module dlock-js
  */
 
-// The core has five folders, and each uses only those below it:
+// Each folder of the core imports only from those below it:
 //
 // - api/      the functions below
 // - waiting/  the callers of this process that wait for a lock, and when they ask the store
 // - lease/    a lock that a caller holds: its renewal, its loss and its release
 // - claim/    one token, from its first request until the store has nothing left for it
 // - session/  what this process knows about one store
+// - base/     clocks, errors and other helpers; `pending.ts` and `release-until-free.ts` have the rules for late requests
+//
+// Leases and claims call back into waiting/ only through `LockQueue` in session/local-locks.ts.
 export { acquire, tryAcquire } from './api/acquire.js';
 export { adopt } from './api/adopt.js';
 export { acquireAll, tryAcquireAll } from './api/all/index.js';

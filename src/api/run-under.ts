@@ -17,7 +17,7 @@ export async function runUnder<T>(
   { after = () => 0, stands = () => false }: AfterSuccess<T> = {},
 ): Promise<T> {
   // A body may start a consumer, and then wait for `new Promise(() => {})`. Nothing refers to that promise, so the
-  // garbage collector removes the body and this call. The consumer goes on, so the lease is not forgotten.
+  // garbage collector removes the body and this call. The consumer goes on, so do not warn of a forgotten lease.
   lease.keep();
   let value: T;
   try {

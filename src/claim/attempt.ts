@@ -19,7 +19,7 @@ export interface AttemptOptions {
   readonly previous?: PreviousAttempt | undefined;
 }
 
-/** The claim that makes an attempt. */
+/** The token that asks, and the terms of its attempt. */
 interface Asker extends Requester {
   readonly ttl: number;
   readonly limit: number;
@@ -32,20 +32,20 @@ interface Asker extends Requester {
  * only the reply was lost, the store grants the lock again.
  */
 export function attempt(
-  claim: Asker,
+  asker: Asker,
   acquire: () => Promise<Attempt>,
   { signal, isTry, isWanted, previous }: AttemptOptions,
 ): Promise<Attempt> {
-  const { name, session } = claim;
+  const { name, session } = asker;
   const { admission, suspects } = session;
 
   const send = (caller: Caller): Promise<Attempt> => {
     // A repetition shares no request: only its own answer tells whether the first one has taken the lock.
-    if (claim.isSent) return admission.enter('repetition', caller, acquire);
+    if (asker.isSent) return admission.enter('repetition', caller, acquire);
     if (isWanted) return admission.enter('attempt', whileWanted(caller, isWanted), acquire);
     const sendOwn = () => admission.enter('attempt', caller, acquire);
     if (!session.store.sharesRefusals || previous) return sendOwn();
-    return session.tries.share({ request: claim, caller, send: sendOwn });
+    return session.sharedTries.share({ request: asker, caller, send: sendOwn });
   };
 
   /** Asks before it releases any suspect, so that a free lock never waits for a release that hangs. */
@@ -60,7 +60,7 @@ export function attempt(
     return caller.isWaiting() ? send(caller) : answer;
   };
 
-  return request(claim, 'acquire', isTry ? sendTry : send, { signal, mostSends: 2 });
+  return request(asker, 'acquire', isTry ? sendTry : send, { signal, mostSends: 2 });
 }
 
 /** A copy of `caller` that also stops waiting once `isWanted` returns false. */

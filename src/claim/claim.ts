@@ -12,7 +12,9 @@
  *
  * A grant becomes a lease only if a caller takes it. Otherwise the claim has one exit, `abandon`: after a refusal or an
  * error, when its caller has left, or when the process gives up its place. Its token then never asks again, and
- * `clean-up.ts` releases what the store may still have for it. A lease needs that only if its own release is not enough.
+ * `clean-up.ts` releases what the store may still have for it. A lease gets a clean-up only if its own release is not enough.
+ *
+ * `ask` makes one *attempt*, which may call `acquire` of the store more than once. The type `Attempt` is the store's answer.
  */
 
 import { Context } from '../base/context.js';
@@ -37,8 +39,8 @@ export class Claim implements Lock {
   #state: State = 'idle';
   /** The async context of the last attempt, by which a store may choose its database. */
   #context: Context | undefined;
-  /** The attempt whose outcome is still awaited. */
-  #attempt: Promise<Attempt> | undefined;
+  /** The outcome of the attempt in flight. */
+  #answer: Promise<Attempt> | undefined;
   #askedAt: Moment = NaN;
   #grantedAt: Moment = NaN;
   /** Whether `releaseAfter` has succeeded, and no acquire can have arrived after it. */
@@ -121,10 +123,10 @@ export class Claim implements Lock {
     this.#state = 'asking';
     this.#context = new Context('dlock.Claim');
     this.#askedAt = now();
-    this.#attempt = this.#requests.attempt(terms, how);
+    this.#answer = this.#requests.attempt(terms, how);
     try {
-      const answer = await this.#attempt;
-      this.session.retries.lift();
+      const answer = await this.#answer;
+      this.session.retryThrottle.lift();
       if (answer.granted) this.#conclude('granted');
       else this.#refused(answer, how);
       return answer;
@@ -156,7 +158,7 @@ export class Claim implements Lock {
   }
 
   #conclude(state: 'granted' | 'queued' | 'abandoned'): void {
-    this.#attempt = undefined;
+    this.#answer = undefined;
     if (this.#state === 'abandoned') return;
     if (state === 'granted') this.#grantedAt = now();
     if (state === 'abandoned') this.abandon();
@@ -195,17 +197,17 @@ export class Claim implements Lock {
     if (this.#state === 'leased') return;
     const hasExpired = this.#state === 'granted' && this.remaining <= 0;
     this.#state = 'abandoned';
-    if (!this.#attempt && !this.needsRelease) return;
-    const start = () => this.#startCleanUp(isSuspect || hasExpired);
+    if (!this.#answer && !this.needsRelease) return;
+    const start = () => this.#startCleanUp({ isSuspect: isSuspect || hasExpired });
     if (this.#context) this.#context.runInAsyncScope(start);
     else start();
   }
 
-  #startCleanUp(isSuspect: boolean): void {
+  #startCleanUp({ isSuspect = false } = {}): void {
     if (!this.#cleanUp) {
       this.#cleanUp = new CleanUp(this.#requests);
       const isLease = this.#state === 'leased';
-      const work = isLease ? this.#cleanUp.afterLease() : this.#cleanUp.afterAbandon(this.#attempt);
+      const work = isLease ? this.#cleanUp.afterLease() : this.#cleanUp.afterAbandon(this.#answer);
       this.session.background.add(work);
     }
     if (isSuspect) this.#cleanUp.suspect();
@@ -230,13 +232,13 @@ export class Claim implements Lock {
   release(heir?: string): Promise<boolean> {
     const answer = this.#requests.release(heir);
     answer.then(
-      () => this.needsRelease && this.#startCleanUp(false),
-      () => this.#startCleanUp(true),
+      () => this.needsRelease && this.#startCleanUp(),
+      () => this.#startCleanUp({ isSuspect: true }),
     );
     return answer;
   }
 
-  /** Lets the lock expire in `ms` milliseconds. Whatever the outcome, call `ensureFreeAfter` next. */
+  /** Lets the lock expire in `ms` milliseconds. Whatever the outcome, call `ensureFree` next. */
   async releaseAfter(ms: number, timeout: number): Promise<boolean> {
     const isLast = this.#requests.acquires.isOver;
     const wasHeld = await this.#requests.releaseAfter(ms, timeout);
@@ -244,13 +246,12 @@ export class Claim implements Lock {
     return wasHeld;
   }
 
-  /** Makes sure in the background that the lock is free after `ms` milliseconds. */
-  ensureFreeAfter(ms: number): void {
+  /** Makes sure in the background that the lock is free, at once or `after` that many milliseconds. */
+  ensureFree({ after: ms = 0 } = {}): void {
     const { needsRelease, longestLife, extensions } = this.#requests;
     const { store, background } = this.session;
-    const start = () => this.#startCleanUp(false);
-    // A late request can keep the lock for `longestLife` at most, such as 35 seconds. If the lock must stay taken for 60
-    // anyway, no release is needed.
+    const start = () => this.#startCleanUp();
+    // No late request can keep the lock for longer than `longestLife`. If it must stay taken anyway, no release is needed.
     if (!needsRelease || ms > longestLife) return;
     if (ms === 0) start();
     // The store may not have the new expiry, or a late request may undo it.

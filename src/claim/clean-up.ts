@@ -28,28 +28,35 @@ export class CleanUp implements Suspect {
   async afterAbandon(attempt: Promise<unknown> | undefined): Promise<void> {
     const requests = this.#requests;
     if (attempt) await attempt.catch(() => {});
+    this.#noteOutcome();
     // If a place stays, the store later reserves the lock for it.
-    const terms = this.#begin(Math.max(requests.longestTtl, requests.longestPatience));
-    // After a timeout or an abort, the acquire may have taken the lock long before its answer comes.
+    const terms = this.#termsFor(Math.max(requests.longestTtl, requests.longestPatience));
+    // 1. After a timeout or an abort, the acquire may have taken the lock long before its answer comes.
     const earlyReleases = releaseWhileInFlight(terms);
+    // 2. A grant is released as soon as it is there, even if an early release still waits in line.
     if (requests.acquires.isInFlight) await requests.acquires.noneInFlight();
     if (requests.lastAnswer === 'grant') await this.#releaseGrant();
     await earlyReleases;
+    // 3. This sends nothing if the token is free by now.
     await releaseUntilFree(terms);
     this.#end();
   }
 
   /** For a lease whose own release is not enough. */
   async afterLease(): Promise<void> {
-    await releaseUntilFree(this.#begin(this.#requests.longestLife));
+    this.#noteOutcome();
+    await releaseUntilFree(this.#termsFor(this.#requests.longestLife));
     this.#end();
   }
 
+  #noteOutcome(): void {
+    this.#wasGranted = this.#requests.lastAnswer === 'grant';
+    if (this.#requests.hasFailed) this.suspect();
+  }
+
   /** @param expiresAfter after how many milliseconds the store has dropped the token by itself. */
-  #begin(expiresAfter: number) {
-    const { acquires, hasFailed, lastAnswer, timeout } = this.#requests;
-    this.#wasGranted = lastAnswer === 'grant';
-    if (hasFailed) this.suspect();
+  #termsFor(expiresAfter: number) {
+    const { acquires, timeout } = this.#requests;
     const awaitedUntil = clock.monotonic() + timeout;
     const release = () => this.#releaseInLine(awaitedUntil);
     return { acquires, expiresAfter, longestPause: timeout, release };
@@ -113,9 +120,9 @@ export class CleanUp implements Suspect {
   get mayCauseRefusal(): boolean {
     const { acquires, lastAnswer, lastSentAt, stallsIn, timeout, mayHaveHeld } = this.#requests;
     if (!acquires.isInFlight) return mayHaveHeld;
-    // A failed release proves nothing here, since the release line also rejects after the failure of another lock.
-    if (lastAnswer !== 'refusal') return stallsIn <= 0;
-    // A try often ends during its second acquire, if its time limit allows only two round trips.
+    const isAskingAgain = lastAnswer === 'refusal';
+    if (!isAskingAgain) return stallsIn <= 0;
+    // A try often ends during its second acquire, if its time limit allows only two round trips. So a stall is not enough.
     return this.#hasReleaseFailed || now() >= lastSentAt + timeout;
   }
 }

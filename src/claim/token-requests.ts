@@ -118,7 +118,7 @@ export class TokenRequests implements Requester {
     this.limit = limit;
     this.sentAt = NaN;
     this.lastAnswer = undefined;
-    // An acquire that hangs must not keep the caller's signal or its wait alive.
+    // Pass on only these two. With all of `how`, an acquire that hangs would keep the caller's signal and its wait alive.
     const { patience, previous } = how;
     return attempt(this, () => this.#sendAcquire(patience, previous), how);
   }

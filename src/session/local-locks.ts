@@ -68,9 +68,9 @@ export class LocalLock {
  * slow. It then unsubscribes, or the client would keep an unused store alive. If there are new locks by then, it
  * subscribes again, since the application may have removed the client's listeners.
  */
-const linger = 20;
+const listenerLife = 20;
 
-/** Tells the store when it has such locks, and has their leases renewed soon after one of its connections has broken. */
+/** Tells the store how many locks this process holds or waits for. After a broken connection, it rechecks their leases. */
 export class LocalLocks {
   readonly #store: LockStore;
   /**
@@ -80,7 +80,7 @@ export class LocalLocks {
   readonly #byName: Record<string, LocalLock> = Object.create(null);
   #count = 0;
   #stopListening: (() => void) | undefined;
-  #lingering: unknown;
+  #timer: unknown;
 
   constructor(store: LockStore) {
     this.#store = store;
@@ -102,7 +102,9 @@ export class LocalLocks {
       delete this.#byName[name];
       hints?.countLocks(-1, cause);
       if (--this.#count > 0 || !this.#stopListening) return;
-      this.#lingering ??= outsideCallers(() => clock.setTimer(this.#endLinger, linger, 'idle'));
+      this.#timer ??= outsideCallers(() =>
+        clock.setTimer(this.#renewListener, listenerLife, 'idle'),
+      );
     });
     this.#byName[name] = lock;
     this.#count += 1;
@@ -116,8 +118,8 @@ export class LocalLocks {
       for (const lease of leases) lease.recheck();
   };
 
-  readonly #endLinger = (): void => {
-    this.#lingering = undefined;
+  readonly #renewListener = (): void => {
+    this.#timer = undefined;
     this.#stopListening?.();
     const { hints } = internalsOf(this.#store);
     this.#stopListening = this.#count > 0 ? hints?.onBreak?.(this.#recheckAll) : undefined;

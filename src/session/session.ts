@@ -40,11 +40,11 @@ export class Session {
 
   // These members only spare the store and its client. Mutual exclusion depends on none of them.
   readonly admission: Admission;
-  readonly tries = new SharedTries();
+  readonly sharedTries = new SharedTries();
   readonly groupLimits: GroupLimits;
   readonly releaseLines = new ReleaseLines();
-  readonly retries = new RetryThrottle();
-  readonly polls = new PollBudget();
+  readonly retryThrottle = new RetryThrottle();
+  readonly pollBudget = new PollBudget();
 
   #loginEnd = -Infinity;
 

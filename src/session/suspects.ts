@@ -1,8 +1,12 @@
 /**
- * Keeps a call from being told "held" because of its own process. A claim without a lease is a *suspect* if one of its
- * requests has failed, or if its grant came too late for its caller. It stays one until the store has answered its release
- * (`claim/clean-up.ts`). Other abandoned claims are common on a healthy store, and as suspects would slow down the tries
- * beside them.
+ * Keeps a call from being told "held" because of its own process. A claim that no caller uses any more is a *suspect*
+ * until the store has answered its release (`claim/clean-up.ts`), if one of these has happened:
+ *
+ * - One of its requests has failed, timed out or been aborted, such as the release of its lease.
+ * - Its grant has come after its ttl, or slowly and for a caller that had left (`waiting/local-queue.ts`).
+ * - `acquireAll` is about to report the lock as held (`api/all/later-lock.ts`).
+ *
+ * Other abandoned claims are common on a healthy store, and as suspects would slow down the tries beside them.
  *
  * After an outage, the next release in the background is seconds away. So a refused call releases the suspects at once:
  *
@@ -55,7 +59,7 @@ export class Suspects {
     return this.#granted.has(name) || this.#ungranted.has(name);
   }
 
-  /** Whether this process has had the lock, and may still hold it because a request has failed. */
+  /** Whether the lock has a suspect that the store has certainly granted it to. */
   hasGranted(name: string): boolean {
     return this.#granted.has(name);
   }

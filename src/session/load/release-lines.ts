@@ -16,8 +16,8 @@ const stuckAfter = 250;
 const newBackoff = () => growingPauses(50, 1_000);
 
 export class ReleaseLines {
-  readonly #failed = new Line('waits');
-  readonly #healthy = new Line('moves on');
+  readonly #failed = new ReleaseLine('waits');
+  readonly #healthy = new ReleaseLine('moves on');
   #backoff: ReturnType<typeof newBackoff> | undefined;
   #backoffEnd = -Infinity;
 
@@ -52,7 +52,7 @@ export class ReleaseLines {
   }
 }
 
-class Line {
+class ReleaseLine {
   readonly #ifStuck: 'waits' | 'moves on';
   readonly #inFlight = new Set<Release>();
   readonly #waiting: { release: Release; begin: () => void }[] = [];

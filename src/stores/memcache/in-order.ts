@@ -1,6 +1,6 @@
 /** Acquires a lock that `add` has not taken, or that other processes wait for. */
 import type { Attempt } from '../../store.js';
-import { atLeast, type Items, lifetimeOf, maxRounds, unsettled } from './items.js';
+import { atLeast, type Items, lifetimeOf, maxRounds, tooManyRounds } from './items.js';
 import type { Queues } from './queues.js';
 import { idOf, reservationFor, type Snapshot } from './snapshot.js';
 
@@ -40,7 +40,7 @@ export async function acquireInOrder(
     if (place === 'failed') return refusal;
     if (place !== 'changed') return { ...refusal, ...place };
   }
-  return refusal ?? unsettled();
+  return refusal ?? tooManyRounds();
 }
 
 /**

@@ -45,10 +45,15 @@ local token, ttl, checksEviction, previousToken = unpack(ARGV)${refusingEviction
 local clock = call('TIME')
 if not call('SET', lock, token, 'NX', 'PX', ttl) then
   local held = call('GET', lock)
-  if held ~= token then ${returnRefusal} end ${returnLastFence}
-end ${returnNewFence('ttl')}`);
+  if held ~= token then ${returnRefusal} end
+  ${returnLastFence}
+end
+${returnNewFence('ttl')}`);
 
-/** Renews the lock if it still has the token, and for an adoption also the fence. A renewal `keeps` a later expiry. */
+/**
+ * Renews the lock if it still has the token, and for an adoption also the fence. A renewal `keeps` a later expiry.
+ * `extendingEach` sets the keys `lock` and `fenceKey`, and calls `extend`, for each lease of a batch.
+ */
 const extendScript = script(
   extendingEach(`
 local function extend(token, ttl, keeps, lastFence)
@@ -74,7 +79,8 @@ end`;
 const releaseScript = script(`
 local lock, queue, places, holders = unpack(KEYS)
 local token, channel, heir = unpack(ARGV)${free}
-if not heir and free(lock, queue, token, channel) == 1 then return 1 end ${freeOrReserve}`);
+if not heir and free(lock, queue, token, channel) == 1 then return 1 end
+${freeOrReserve}`);
 
 const batchReleaseScript = script(free + freeEach);
 

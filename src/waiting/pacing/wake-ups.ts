@@ -176,7 +176,7 @@ export class WakeUps {
     // places have a longer `placeFor`.
     if (placeFor > watchingPatience) return longest;
     if (!hasForeignHolder(refusal)) return longest;
-    return planForeignPoll(this.#lock.session.polls, this.#backoff, longest);
+    return planForeignPoll(this.#lock.session.pollBudget, this.#backoff, longest);
   }
 
   /** If a watch cannot be opened, this process polls, and tries again after a later refusal. */

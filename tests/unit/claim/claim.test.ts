@@ -105,7 +105,7 @@ test('a claim that a caller has taken cannot be abandoned, even while its lock o
   claim.take(() => 'a lease');
   claim.abandon({ isSuspect: true });
   await clock.passing(claim.releaseAfter(1_000, 5_000));
-  claim.ensureFreeAfter(1_000);
+  claim.ensureFree({ after: 1_000 });
   claim.abandon();
   await clock.advance(500);
   assert.equal(await isFree(memory, 'import'), false);
