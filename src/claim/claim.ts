@@ -32,6 +32,13 @@ import { type Adopted, type ExtendOptions, type Terms, TokenRequests } from './t
 
 type State = 'idle' | 'asking' | 'queued' | 'granted' | 'leased' | 'abandoned';
 
+interface CleanUpOptions {
+  /** Makes the claim a suspect, even if none of its requests has failed. */
+  readonly isSuspect?: boolean;
+  /** Releases a grant without waiting for admission. Only for a number of claims that the client has room for. */
+  readonly skipsAdmission?: boolean;
+}
+
 export class Claim implements Lock {
   readonly session: Session;
   readonly name: string;
@@ -86,9 +93,9 @@ export class Claim implements Lock {
     return this.#requests.isSent;
   }
 
-  /** In how many milliseconds the last attempt counts as stalled. NaN if it was not sent. */
+  /** In how many milliseconds the acquire in flight counts as stalled. 0 if it has stalled, or if there is none. */
   get stallsIn(): number {
-    return this.#requests.stallsIn;
+    return this.#requests.acquires.isInFlight ? Math.max(0, this.#requests.stallsIn) : 0;
   }
 
   /** For how many more milliseconds a grant of the last attempt is valid. */
@@ -101,7 +108,12 @@ export class Claim implements Lock {
     return this.#requests.longestTtl;
   }
 
-  /** Whether the store may have the lock or a place for the token, or may still give it one. */
+  /** Whether the store may have given the token the lock or a place, or may still do so. */
+  get mayHaveHeld(): boolean {
+    return this.#requests.mayHaveHeld;
+  }
+
+  /** The same, but false once the token is certainly free again. */
   get needsRelease(): boolean {
     return this.#requests.needsRelease;
   }
@@ -190,24 +202,24 @@ export class Claim implements Lock {
   /**
    * Ends the claim, unless a caller has taken it. What the store has given it is released in the background. An attempt
    * in flight gets its answer first.
-   *
-   * @param isSuspect makes the claim a suspect, although none of its requests has failed.
    */
-  abandon({ isSuspect = false } = {}): void {
+  abandon(options: CleanUpOptions = {}): void {
     if (this.#state === 'leased') return;
     const hasExpired = this.#state === 'granted' && this.remaining <= 0;
     this.#state = 'abandoned';
     if (!this.#answer && !this.needsRelease) return;
-    const start = () => this.#startCleanUp({ isSuspect: isSuspect || hasExpired });
+    const start = () => this.#startCleanUp(hasExpired ? { ...options, isSuspect: true } : options);
     if (this.#context) this.#context.runInAsyncScope(start);
     else start();
   }
 
-  #startCleanUp({ isSuspect = false } = {}): void {
+  #startCleanUp({ isSuspect, skipsAdmission = false }: CleanUpOptions = {}): void {
     if (!this.#cleanUp) {
       this.#cleanUp = new CleanUp(this.#requests);
       const isLease = this.#state === 'leased';
-      const work = isLease ? this.#cleanUp.afterLease() : this.#cleanUp.afterAbandon(this.#answer);
+      const work = isLease
+        ? this.#cleanUp.afterLease()
+        : this.#cleanUp.afterAbandon(this.#answer, skipsAdmission);
       this.session.background.add(work);
     }
     if (isSuspect) this.#cleanUp.suspect();

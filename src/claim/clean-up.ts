@@ -25,7 +25,10 @@ export class CleanUp implements Suspect {
    *
    * @param attempt is given if the claim still waits for its outcome.
    */
-  async afterAbandon(attempt: Promise<unknown> | undefined): Promise<void> {
+  async afterAbandon(
+    attempt: Promise<unknown> | undefined,
+    skipsAdmission: boolean,
+  ): Promise<void> {
     const requests = this.#requests;
     if (attempt) await attempt.catch(() => {});
     this.#noteOutcome();
@@ -35,7 +38,7 @@ export class CleanUp implements Suspect {
     const earlyReleases = releaseWhileInFlight(terms);
     // 2. A grant is released as soon as it is there, even if an early release still waits in line.
     if (requests.acquires.isInFlight) await requests.acquires.noneInFlight();
-    if (requests.lastAnswer === 'grant') await this.#releaseGrant();
+    if (requests.lastAnswer === 'grant') await this.#releaseGrant(skipsAdmission);
     await earlyReleases;
     // 3. This sends nothing if the token is free by now.
     await releaseUntilFree(terms);
@@ -68,14 +71,15 @@ export class CleanUp implements Suspect {
   }
 
   /** The first release of an untaken grant waits in no release line, since its server has just answered. */
-  async #releaseGrant(): Promise<void> {
+  async #releaseGrant(skipsAdmission: boolean): Promise<void> {
     const requests = this.#requests;
     // A pool may send an acquire seconds after the release that should undo it. A prompt grant does not count, since
     // that is common after an abort on a healthy pool.
     if (requests.hasFailed && requests.stallsIn <= 0) this.suspect();
-    const release = this.release('awaited');
-    requests.session.locks.find(this.name)?.queue?.grantAbandoned(release);
-    await release.catch(() => this.suspect());
+    const release = skipsAdmission ? requests.release() : this.release('awaited');
+    // After a failure, the release may hang, too. Waiting callers must not depend on it then.
+    if (!requests.hasFailed) requests.session.locks.find(this.name)?.queue?.grantAbandoned(release);
+    await release.catch(() => this.#noteFailedRelease());
   }
 
   /** @param awaitedUntil from then on, releases that keep failing no longer keep the process alive. */
@@ -85,11 +89,9 @@ export class CleanUp implements Suspect {
     const isAwaited = () => !this.#hasReleaseFailed || clock.monotonic() < awaitedUntil;
     const release = () => this.release(isAwaited() ? 'awaited' : 'idle');
     try {
-      if (hasFailed) await session.releaseLines.sendAfterFailure(release);
-      else await session.releaseLines.sendHealthy(release);
+      await session.releaseLines[hasFailed ? 'failed' : 'healthy'].send(release);
     } catch (error) {
-      this.#hasReleaseFailed = true;
-      this.suspect();
+      this.#noteFailedRelease();
       throw error;
     }
   }
@@ -102,6 +104,11 @@ export class CleanUp implements Suspect {
     const mayHaveOvertaken = !wasHeld && requests.lastAnswer === 'grant' && before !== 'grant';
     if (!mayHaveOvertaken) requests.session.suspects.delete(this);
     return wasHeld;
+  }
+
+  #noteFailedRelease(): void {
+    this.#hasReleaseFailed = true;
+    this.suspect();
   }
 
   suspect(): void {

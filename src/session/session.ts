@@ -5,7 +5,7 @@ import { Background } from './background.js';
 import { Admission } from './load/admission.js';
 import { GroupLimits } from './load/group-limits.js';
 import { PollBudget } from './load/poll-budget.js';
-import { ReleaseLines } from './load/release-lines.js';
+import { ReleaseLine } from './load/release-line.js';
 import { RetryThrottle } from './load/retry-throttle.js';
 import { SharedTries } from './load/shared-tries.js';
 import { LocalLocks } from './local-locks.js';
@@ -42,7 +42,11 @@ export class Session {
   readonly admission: Admission;
   readonly sharedTries = new SharedTries();
   readonly groupLimits: GroupLimits;
-  readonly releaseLines = new ReleaseLines();
+  /** The releases for tokens with a failed request are likely to hang, so the others have a line of their own. */
+  readonly releaseLines = {
+    failed: new ReleaseLine('waits'),
+    healthy: new ReleaseLine('moves on'),
+  };
   readonly retryThrottle = new RetryThrottle();
   readonly pollBudget = new PollBudget();
 

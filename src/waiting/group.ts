@@ -42,7 +42,7 @@ export class Group {
     const limitWait = () => {
       if (claim.state !== 'granted') return;
       const ms = Math.min(longestHoldUp, claim.remaining / 10);
-      this.#timers.push(clock.setTimer(() => claim.abandon(), ms, 'idle'));
+      this.#timers.push(clock.setTimer(() => abandon(claim), ms, 'idle'));
     };
     answer.then(limitWait, () => {});
   }
@@ -82,6 +82,11 @@ export class Group {
   /** Abandons the claims that no caller has taken. Otherwise a later caller could keep out an earlier one. */
   abandon(): void {
     for (const timer of this.#timers.splice(0)) clock.clearTimer(timer);
-    for (const { claim } of this.#members) claim.abandon();
+    for (const { claim } of this.#members) abandon(claim);
   }
+}
+
+/** The client had room for the whole group. Attempts that hang on other locks must not delay its releases. */
+function abandon(claim: Claim): void {
+  claim.abandon({ skipsAdmission: true });
 }

@@ -29,9 +29,8 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'acquireAll keeps the locks behind a refusal',
     file: 'waiting/group.ts',
-    text: '    for (const { claim } of this.#members) claim.abandon();\n',
-    replacement:
-      "    for (const { claim } of this.#members) if (claim.state === 'granted') claim.take(() => {});\n",
+    text: 'of this.#members) abandon(claim);',
+    replacement: "of this.#members) if (claim.state === 'granted') claim.take(() => {});",
   },
   {
     name: 'acquireAll keeps its abort listener',

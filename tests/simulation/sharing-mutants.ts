@@ -125,9 +125,8 @@ export const sharingMutants: readonly Mutant[] = [
   {
     name: 'a burst keeps the grants behind a refusal',
     file: 'waiting/group.ts',
-    text: '    for (const { claim } of this.#members) claim.abandon();\n',
-    replacement:
-      "    for (const { claim } of this.#members) if (claim.state === 'granted') claim.take(() => {});\n",
+    text: 'of this.#members) abandon(claim);',
+    replacement: "of this.#members) if (claim.state === 'granted') claim.take(() => {});",
   },
   {
     name: 'a burst ignores a refusal, and serves the callers behind it',

@@ -12,7 +12,7 @@ import { withDeadline } from './deadline.js';
 
 /**
  * Resolves to null only if the store has refused the lock because of another holder. If the wait ends without an answer,
- * or the call's own claims may have kept it out, these claims become suspects, and the call tries once more.
+ * or the call's own claims may have kept it out, the call tries once more.
  *
  * @param jointTry the claim with which the call has tried the lock together with others.
  */
@@ -37,17 +37,26 @@ export async function acquireLaterLock(
     }
     if (waiter.claim && queue.cede(waiter.claim)) own.push(waiter.claim);
   }
-  await suspect(own, signal);
-  return acquireOrWait(lock, { ...options, wait: 0 });
+  return tryBeside(own, lock, options);
 }
 
-/** Resolves once each claim has an answer, or has stalled. Until then, a refused try would not release it. */
-async function suspect(claims: readonly Claim[], signal: AbortSignal | undefined): Promise<void> {
-  for (const claim of claims) claim.abandon({ isSuspect: true });
-  for (const claim of claims) {
-    if (claim.stallsIn > 0)
-      await withDeadline(claim.stallsIn, signal, (end) =>
-        Promise.race([claim.noneInFlight(), end]),
-      );
+/** Tries once, and makes sure that none of the call's `own` claims has caused a refusal. */
+async function tryBeside(
+  own: readonly Claim[],
+  lock: Lock,
+  options: ResolvedOptions,
+): Promise<HeldLease | null> {
+  // A refused try releases a suspect, and asks again, but only if the suspect's acquire is answered or has stalled.
+  const tryOnce = () => {
+    for (const claim of own) claim.abandon({ isSuspect: claim.stallsIn === 0 });
+    return acquireOrWait(lock, { ...options, wait: 0 });
+  };
+  const recent = own.filter(({ stallsIn }) => stallsIn > 0);
+  const lease = await tryOnce();
+  if (lease) return lease;
+  for (const claim of recent) {
+    const answerOrStall = (stall: Promise<void>) => Promise.race([claim.noneInFlight(), stall]);
+    await withDeadline(claim.stallsIn, options.signal, answerOrStall);
   }
+  return recent.some(({ mayHaveHeld }) => mayHaveHeld) ? tryOnce() : null;
 }

@@ -199,8 +199,7 @@ describe('waiting for several locks', () => {
     const { error, after } = await failure(acquireAll(store, ['a', 'b'], { wait: 1_000 }));
     assert.ok(error instanceof StoreError);
     assert.equal(error.lock, 'b');
-    // The last try begins once the wait's own attempt has stalled.
-    assert.ok(after <= 1_000 + 250 + 5_002, `${after}`);
+    assert.ok(after <= 1_000 + 5_002, `${after}`);
   });
 
   test('a store that never answers is awaited for no longer than `wait`', async () => {

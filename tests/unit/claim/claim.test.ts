@@ -7,6 +7,7 @@ import { Claim } from '../../../src/claim/claim.js';
 import {
   AcquireTimeoutError,
   acquire,
+  StoreError,
   settled,
   subscribe,
   tryAcquire,
@@ -73,6 +74,19 @@ test('on a distant store, such a grant counts as "held" for the next caller', as
   const second = assert.rejects(acquire(store, 'import', { wait: 450 }), AcquireTimeoutError);
   abort.abort();
   await clock.passing(Promise.all([first, second]));
+});
+
+test('a slow grant for an aborted wait does not count as "held", although that wait has met a holder', async () => {
+  Object.assign(store, { watch: undefined });
+  await memory.acquire('import', thief, 15);
+  store.fates[1] = store.fates[2] = answeredAfter(1_400);
+  const abort = new AbortController();
+  const first = assert.rejects(acquire(store, 'import', { signal: abort.signal }));
+  await clock.advance(1_000);
+  abort.abort();
+  await clock.passing(
+    Promise.all([first, assert.rejects(acquire(store, 'import', { wait: 700 }), StoreError)]),
+  );
 });
 
 test('a listener that aborts the wait at its grant does not cost the caller its lease', async (t) => {

@@ -112,6 +112,18 @@ for (const places of [1, 60]) {
   });
 }
 
+for (const [what, fate] of Object.entries({ hang, fail })) {
+  test(`most releases for 2,000 places are not sent while releases ${what}`, async () => {
+    fates.release = fate;
+    const terms = { ttl: 600_000, timeout: 1_000, limit: 1 };
+    for (const name of namesLike('place', 2_000))
+      Claim.heir(lockOf(store, name), terms, 600_000).abandon();
+    await clock.advance(2_500);
+    assert.ok(releases.length < 400, `${releases.length}`);
+    assert.equal(clock.keepsProcessAlive, false);
+  });
+}
+
 test('the releases of untaken grants leave room for renewals', async () => {
   store = { ...store, maxAttemptsInFlight: 3 };
   fates.release = replyAfter(1_000);

@@ -15,54 +15,20 @@ const stuckAfter = 250;
 /** The pauses after a failure, during which no release is sent. They grow until a release succeeds. */
 const newBackoff = () => growingPauses(50, 1_000);
 
-export class ReleaseLines {
-  readonly #failed = new ReleaseLine('waits');
-  readonly #healthy = new ReleaseLine('moves on');
-  #backoff: ReturnType<typeof newBackoff> | undefined;
-  #backoffEnd = -Infinity;
-
-  /** For a token whose requests have all been answered. It must not wait behind releases that hang on another node. */
-  sendHealthy(release: Release): Promise<void> {
-    return this.#healthy.send(release);
-  }
-
-  /** For a token with a failed request. Also rejects without sending, if another such release has just failed. */
-  sendAfterFailure(release: Release): Promise<void> {
-    return this.#failed.send(async () => {
-      if (this.#isBackingOff) throw new Error('the store is in trouble');
-      try {
-        await release();
-        this.#backoff = undefined;
-      } catch (error) {
-        this.#backOff();
-        throw error;
-      }
-    });
-  }
-
-  get #isBackingOff(): boolean {
-    return clock.monotonic() < this.#backoffEnd;
-  }
-
-  /** If several releases fail together, only the first one starts a pause. */
-  #backOff(): void {
-    if (this.#isBackingOff) return;
-    this.#backoff ??= newBackoff();
-    this.#backoffEnd = clock.monotonic() + this.#backoff.next().value;
-  }
-}
-
-class ReleaseLine {
+export class ReleaseLine {
   readonly #ifStuck: 'waits' | 'moves on';
   readonly #inFlight = new Set<Release>();
   readonly #waiting: { release: Release; begin: () => void }[] = [];
   #timer: unknown;
+  #backoff: ReturnType<typeof newBackoff> | undefined;
+  #backoffEnd = -Infinity;
 
-  /** @param ifStuck `moves on`: the releases in flight then stop counting. */
+  /** @param ifStuck `moves on`: the releases in flight then stop counting, since they may hang on one node of a cluster. */
   constructor(ifStuck: 'waits' | 'moves on') {
     this.#ifStuck = ifStuck;
   }
 
+  /** Rejects if the release fails, or without sending it if another release has just failed. */
   async send(release: Release): Promise<void> {
     if (this.#inFlight.size < mostInFlight) this.#inFlight.add(release);
     else {
@@ -71,11 +37,33 @@ class ReleaseLine {
       });
     }
     try {
+      if (this.#isBackingOff) throw new Error('the store is in trouble');
       await release();
+      this.#backoff = undefined;
+    } catch (error) {
+      // If several releases fail together, only the first one starts a pause.
+      if (!this.#isBackingOff) this.#backOff();
+      throw error;
     } finally {
       if (this.#inFlight.delete(release)) this.#advance();
     }
   }
+
+  get #isBackingOff(): boolean {
+    return clock.monotonic() < this.#backoffEnd;
+  }
+
+  #backOff(): void {
+    this.#backoff ??= newBackoff();
+    this.#backoffEnd = clock.monotonic() + this.#backoff.next().value;
+    // The waiting releases must hear of the failure, or they would go on keeping the process alive.
+    if (this.#ifStuck === 'moves on') this.#moveOn();
+  }
+
+  readonly #moveOn = (): void => {
+    this.#inFlight.clear();
+    this.#advance();
+  };
 
   #advance(): void {
     for (const { release, begin } of this.#waiting.splice(0, mostInFlight - this.#inFlight.size)) {
@@ -87,11 +75,7 @@ class ReleaseLine {
 
   #watch(): void {
     clock.clearTimer(this.#timer);
-    if (this.#ifStuck === 'waits' || this.#waiting.length === 0) return;
-    const moveOn = () => {
-      this.#inFlight.clear();
-      this.#advance();
-    };
-    this.#timer = outsideCallers(() => clock.setTimer(moveOn, stuckAfter, 'idle'));
+    if (this.#ifStuck === 'moves on' && this.#waiting.length > 0)
+      this.#timer = outsideCallers(() => clock.setTimer(this.#moveOn, stuckAfter, 'idle'));
   }
 }
