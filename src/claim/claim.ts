@@ -46,7 +46,6 @@ export class Claim implements Lock {
   #state: State = 'idle';
   /** The async context of the last attempt, by which a store may choose its database. */
   #context: Context | undefined;
-  /** The outcome of the attempt in flight. */
   #answer: Promise<Attempt> | undefined;
   #askedAt: Moment = NaN;
   #grantedAt: Moment = NaN;
@@ -93,9 +92,9 @@ export class Claim implements Lock {
     return this.#requests.isSent;
   }
 
-  /** In how many milliseconds the acquire in flight counts as stalled. 0 if it has stalled, or if there is none. */
-  get stallsIn(): number {
-    return this.#requests.acquires.isInFlight ? Math.max(0, this.#requests.stallsIn) : 0;
+  /** The outcome of the last attempt, until it is known. */
+  get pendingAnswer(): Promise<Attempt> | undefined {
+    return this.#answer;
   }
 
   /** For how many more milliseconds a grant of the last attempt is valid. */
@@ -116,12 +115,6 @@ export class Claim implements Lock {
   /** The same, but false once the token is certainly free again. */
   get needsRelease(): boolean {
     return this.#requests.needsRelease;
-  }
-
-  /** Resolves once the client has neither an acquire nor a failed extension of this claim in its queue. */
-  async noneInFlight(): Promise<void> {
-    await this.#requests.acquires.noneInFlight();
-    await this.#requests.extensions.noneInFlight();
   }
 
   /**
@@ -234,6 +227,11 @@ export class Claim implements Lock {
 
   extend(ttl: number, options: ExtendOptions): Promise<boolean> {
     return this.#requests.extend(ttl, options);
+  }
+
+  /** Resolves once the client has no failed extension left in its queue. */
+  noExtensionInFlight(): Promise<void> {
+    return this.#requests.extensions.noneInFlight();
   }
 
   /**

@@ -42,10 +42,9 @@ export class Session {
   readonly admission: Admission;
   readonly sharedTries = new SharedTries();
   readonly groupLimits: GroupLimits;
-  /** The releases for tokens with a failed request are likely to hang, so the others have a line of their own. */
   readonly releaseLines = {
-    failed: new ReleaseLine('waits'),
-    healthy: new ReleaseLine('moves on'),
+    failed: new ReleaseLine('failed'),
+    healthy: new ReleaseLine('healthy'),
   };
   readonly retryThrottle = new RetryThrottle();
   readonly pollBudget = new PollBudget();

@@ -46,17 +46,15 @@ async function tryBeside(
   lock: Lock,
   options: ResolvedOptions,
 ): Promise<HeldLease | null> {
-  // A refused try releases a suspect, and asks again, but only if the suspect's acquire is answered or has stalled.
-  const tryOnce = () => {
-    for (const claim of own) claim.abandon({ isSuspect: claim.stallsIn === 0 });
-    return acquireOrWait(lock, { ...options, wait: 0 });
-  };
-  const recent = own.filter(({ stallsIn }) => stallsIn > 0);
+  const tryOnce = () => acquireOrWait(lock, { ...options, wait: 0 });
+  // A refused try releases the suspects, and asks again. A claim that is still asking could take the lock after that.
+  const asking = own.filter(({ pendingAnswer }) => pendingAnswer);
+  for (const claim of own) claim.abandon({ isSuspect: !claim.pendingAnswer });
   const lease = await tryOnce();
-  if (lease) return lease;
-  for (const claim of recent) {
-    const answerOrStall = (stall: Promise<void>) => Promise.race([claim.noneInFlight(), stall]);
-    await withDeadline(claim.stallsIn, options.signal, answerOrStall);
-  }
-  return recent.some(({ mayHaveHeld }) => mayHaveHeld) ? tryOnce() : null;
+  if (lease || asking.length === 0) return lease;
+  const answers = Promise.allSettled(asking.map(({ pendingAnswer }) => pendingAnswer));
+  await withDeadline(options.timeout, options.signal, (end) => Promise.race([answers, end]));
+  if (!asking.some(({ mayHaveHeld }) => mayHaveHeld)) return null;
+  for (const claim of asking) claim.abandon({ isSuspect: true });
+  return tryOnce();
 }

@@ -15,20 +15,29 @@ const stuckAfter = 250;
 /** The pauses after a failure, during which no release is sent. They grow until a release succeeds. */
 const newBackoff = () => growingPauses(50, 1_000);
 
+/**
+ * - `failed`: for tokens with a failed request. Their releases are likely to fail, too, so one failure starts a pause.
+ * - `healthy`: for all others. Their releases may hang on one node of a cluster, so they stop counting once the line is
+ *   stuck. A pause needs several failures in a row, since a short script would exit before the pause ends.
+ */
+type Kind = 'failed' | 'healthy';
+
+const failuresBeforePause: Record<Kind, number> = { failed: 1, healthy: 3 };
+
 export class ReleaseLine {
-  readonly #ifStuck: 'waits' | 'moves on';
+  readonly #kind: Kind;
   readonly #inFlight = new Set<Release>();
   readonly #waiting: { release: Release; begin: () => void }[] = [];
   #timer: unknown;
+  #failuresInARow = 0;
   #backoff: ReturnType<typeof newBackoff> | undefined;
   #backoffEnd = -Infinity;
 
-  /** @param ifStuck `moves on`: the releases in flight then stop counting, since they may hang on one node of a cluster. */
-  constructor(ifStuck: 'waits' | 'moves on') {
-    this.#ifStuck = ifStuck;
+  constructor(kind: Kind) {
+    this.#kind = kind;
   }
 
-  /** Rejects if the release fails, or without sending it if another release has just failed. */
+  /** Rejects if the release fails, or without sending it during a pause. */
   async send(release: Release): Promise<void> {
     if (this.#inFlight.size < mostInFlight) this.#inFlight.add(release);
     else {
@@ -39,10 +48,11 @@ export class ReleaseLine {
     try {
       if (this.#isBackingOff) throw new Error('the store is in trouble');
       await release();
+      this.#failuresInARow = 0;
       this.#backoff = undefined;
     } catch (error) {
       // If several releases fail together, only the first one starts a pause.
-      if (!this.#isBackingOff) this.#backOff();
+      if (!this.#isBackingOff) this.#noteFailure();
       throw error;
     } finally {
       if (this.#inFlight.delete(release)) this.#advance();
@@ -53,11 +63,12 @@ export class ReleaseLine {
     return clock.monotonic() < this.#backoffEnd;
   }
 
-  #backOff(): void {
+  #noteFailure(): void {
+    if (++this.#failuresInARow < failuresBeforePause[this.#kind]) return;
     this.#backoff ??= newBackoff();
     this.#backoffEnd = clock.monotonic() + this.#backoff.next().value;
     // The waiting releases must hear of the failure, or they would go on keeping the process alive.
-    if (this.#ifStuck === 'moves on') this.#moveOn();
+    if (this.#kind === 'healthy') this.#moveOn();
   }
 
   readonly #moveOn = (): void => {
@@ -75,7 +86,7 @@ export class ReleaseLine {
 
   #watch(): void {
     clock.clearTimer(this.#timer);
-    if (this.#ifStuck === 'moves on' && this.#waiting.length > 0)
+    if (this.#kind === 'healthy' && this.#waiting.length > 0)
       this.#timer = outsideCallers(() => clock.setTimer(this.#moveOn, stuckAfter, 'idle'));
   }
 }

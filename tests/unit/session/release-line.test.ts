@@ -124,6 +124,16 @@ for (const [what, fate] of Object.entries({ hang, fail })) {
   });
 }
 
+test('one failed release does not hold back those for other places, since a short script may exit next', async () => {
+  fates.sick = fail;
+  const terms = { ttl: 600_000, timeout: 5_000, limit: 1 };
+  for (const name of ['sick place', ...namesLike('place', 9)]) {
+    Claim.heir(lockOf(store, name), terms, 600_000).abandon();
+    await clock.advance(1);
+  }
+  assert.equal(releases.length, 9);
+});
+
 test('the releases of untaken grants leave room for renewals', async () => {
   store = { ...store, maxAttemptsInFlight: 3 };
   fates.release = replyAfter(1_000);
