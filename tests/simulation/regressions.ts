@@ -48,6 +48,14 @@ const prompt: Fate = { kind: 'delivered', there: 1, back: 1 };
 const slow: Fate = { ...prompt, back: 60 };
 const atOnce: Fate = { kind: 'delivered', there: 0, back: 0 };
 
+const lost: Fate = { kind: 'request lost', fails: 0 };
+/** Faults end with the last step of a script, so this one does nothing but come late. */
+const muchLater: Script['steps'][number] = {
+  after: 3_000,
+  process: 0,
+  action: { do: 'stall', ms: 0, first: 'timers' },
+};
+
 const lasting: Take = { ...take, ttl: 20_000 };
 const patient: Take = { ...take, ttl: 20_000, wait: Infinity };
 const reader: Take = { ...patient, limit: 2 };
@@ -372,7 +380,7 @@ export const regressions: readonly { readonly title: string; readonly script: An
           fates: [
             { kind: 'delivered', there: 0, back: 200 },
             { kind: 'delivered', there: 0, back: 0 },
-            { kind: 'delivered', there: 0, back: 301 },
+            { kind: 'delivered', there: 0, back: 330 },
             { kind: 'delivered', there: 0, back: 0 },
             { kind: 'delivered', there: 0, back: 400 },
           ],
@@ -925,6 +933,93 @@ export const regressions: readonly { readonly title: string; readonly script: An
       steps: [
         { after: 0, process: 0, action: { ...lasting, abortAfter: 10 } },
         { after: 300, process: 0, action: lasting },
+      ],
+    },
+  },
+  {
+    title: 'a try releases an aborted attempt whose late grant is being released slowly',
+    script: {
+      seed: 1,
+      server,
+      processes: [
+        {
+          ...steady,
+          fates: [{ ...atOnce, there: 200 }, prompt, prompt, prompt, { ...prompt, there: 300 }],
+        },
+      ],
+      steps: [
+        { after: 0, process: 0, action: { ...lasting, abortAfter: 3 } },
+        { after: 305, process: 0, action: take },
+      ],
+    },
+  },
+  {
+    title: 'a try asks for itself if the grant before it belongs to an aborted try',
+    script: {
+      seed: 1,
+      server,
+      processes: [
+        { ...steady, sharesRefusals: true, fates: [{ ...atOnce, back: 90 }, prompt, atOnce] },
+      ],
+      steps: [
+        { after: 0, process: 0, action: { ...take, ttl: 60, abortAfter: 10 } },
+        { after: 70, process: 0, action: take },
+      ],
+    },
+  },
+  {
+    title:
+      'releases that keep failing are repeated for a ttl after a failed acquire can have arrived',
+    script: {
+      seed: 1,
+      server: { ...server, timeout: 100 },
+      processes: [
+        { ...steady, fates: [{ kind: 'late', fails: 0, share: 0.7 }, ...Array(30).fill(lost)] },
+      ],
+      steps: [{ after: 0, process: 0, action: { ...take, ttl: 1_000 } }, muchLater],
+    },
+  },
+  {
+    // This server does not lengthen a lease for a repeated attempt.
+    title:
+      'a waiter does not count its lease from a later attempt than the late one that took the lock',
+    script: {
+      seed: 1,
+      server: { ...server, queues: true },
+      processes: [steady, { ...steady, fates: [{ kind: 'late', fails: 0, share: 0.9 }] }],
+      steps: [
+        { after: 0, process: 0, action: { ...lasting, hold: 418 } },
+        { after: 5, process: 1, action: { ...take, renew: false, wait: 2_000, hold: 200 } },
+        muchLater,
+      ],
+    },
+  },
+  {
+    title: 'a wait through an outage is not told "held" while the release of a lost grant is slow',
+    script: {
+      seed: 1,
+      server: { ...server, timeout: 100 },
+      processes: [
+        {
+          ...steady,
+          fates: [
+            { kind: 'reply lost', there: 0, fails: 0 },
+            lost,
+            lost,
+            prompt,
+            { ...atOnce, back: 60 },
+            { ...atOnce, there: 200 },
+            { ...atOnce, back: 60 },
+            lost,
+            { ...atOnce, there: 200 },
+            { ...atOnce, there: 200 },
+          ],
+        },
+      ],
+      steps: [
+        { after: 0, process: 0, action: { ...lasting, wait: 150, waitForStore: true } },
+        { after: 20, process: 0, action: { ...take, wait: 30, waitForStore: true } },
+        muchLater,
       ],
     },
   },

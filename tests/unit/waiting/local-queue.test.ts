@@ -7,7 +7,9 @@ import { AcquireTimeoutError, StoreError } from '../../../src/base/errors/errors
 import { pause } from '../../../src/base/time/clock.js';
 import type { Lease } from '../../../src/lease/lease.js';
 import type { Attempt } from '../../../src/store.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { altered } from '../../../src/testing/fixture.js';
+import { DistantStore } from '../../support/distant-store.js';
 import { settled, useFakeClock } from '../../support/fake-clock.js';
 import { cut, deferred, never, ScriptedStore } from '../../support/scripted-store.js';
 
@@ -455,4 +457,13 @@ test('a wait that begins in the same tick as a release leaves no timer behind', 
   await clock.passing(Promise.all([lease.release(), takeTurn(), second]));
   await clock.advance(5_000);
   assert.equal(clock.timers.size, 0);
+});
+
+test('a lease that has expired unnoticed before a wait began does not make an outage look like "held"', async () => {
+  const memory = new MemoryStore();
+  const distant = new DistantStore(memory);
+  await clock.passing(acquire(distant, 'x', { ttl: 1_000, renew: false }));
+  clock.block(2_000);
+  distant.fates.x = () => never;
+  await assert.rejects(clock.passing(acquire(distant, 'x', { wait: 300 })), StoreError);
 });
