@@ -107,12 +107,12 @@ export class Claim implements Lock {
     return this.#requests.longestTtl;
   }
 
-  /** Whether the store may have given the token the lock or a place, or may still do so. */
-  get mayHaveHeld(): boolean {
-    return this.#requests.mayHaveHeld;
+  /** Whether the store has granted the last attempt, or may have done so unnoticed. */
+  get mayHaveHadLock(): boolean {
+    return this.#requests.lastAnswer === 'grant' || !this.#requests.acquires.isAnswered;
   }
 
-  /** The same, but false once the token is certainly free again. */
+  /** Whether the store may have the lock or a place for the token, or may still give it one. */
   get needsRelease(): boolean {
     return this.#requests.needsRelease;
   }
@@ -206,6 +206,21 @@ export class Claim implements Lock {
     else start();
   }
 
+  /**
+   * Sends a release now, for a lease or an abandoned claim. If that fails, or an acquire may still arrive after it, the
+   * clean-up repeats it.
+   *
+   * @param heir the token of this process's next caller, for which a store with a queue reserves the lock.
+   */
+  release(heir?: string): Promise<boolean> {
+    const answer = this.#requests.release(heir);
+    answer.then(
+      () => this.needsRelease && this.#startCleanUp(),
+      () => this.#startCleanUp({ isSuspect: true }),
+    );
+    return answer;
+  }
+
   #startCleanUp({ isSuspect, skipsAdmission = false }: CleanUpOptions = {}): void {
     if (!this.#cleanUp) {
       this.#cleanUp = new CleanUp(this.#requests);
@@ -232,20 +247,6 @@ export class Claim implements Lock {
   /** Resolves once the client has no failed extension left in its queue. */
   noExtensionInFlight(): Promise<void> {
     return this.#requests.extensions.noneInFlight();
-  }
-
-  /**
-   * Sends a release now. If that fails, or an acquire may still arrive after it, the clean-up repeats it.
-   *
-   * @param heir the token of this process's next caller, for which a store with a queue reserves the lock.
-   */
-  release(heir?: string): Promise<boolean> {
-    const answer = this.#requests.release(heir);
-    answer.then(
-      () => this.needsRelease && this.#startCleanUp(),
-      () => this.#startCleanUp({ isSuspect: true }),
-    );
-    return answer;
   }
 
   /** Lets the lock expire in `ms` milliseconds. Whatever the outcome, call `ensureFree` next. */

@@ -4,7 +4,6 @@
  *
  * - One of its requests has failed, timed out or been aborted, such as the release of its lease.
  * - Its grant has come after its ttl, or slowly and for a caller that had left (`waiting/local-queue.ts`).
- * - `acquireAll` is about to report the lock as held (`api/all/later-lock.ts`).
  *
  * Other abandoned claims are common on a healthy store, and as suspects would slow down the tries beside them.
  *

@@ -3,6 +3,7 @@
 import { StoreError } from '../../base/errors/errors.js';
 import { clock } from '../../base/time/clock.js';
 import type { Claim } from '../../claim/claim.js';
+import { noAnswer, reportStoreError } from '../../claim/store-errors.js';
 import type { HeldLease } from '../../lease/lease.js';
 import type { ResolvedOptions } from '../../lease/options.js';
 import type { Lock } from '../../session/session.js';
@@ -11,8 +12,8 @@ import { acquireOrWait, outcomeOf } from '../acquire.js';
 import { withDeadline } from './deadline.js';
 
 /**
- * Resolves to null only if the store has refused the lock because of another holder. If the wait ends without an answer,
- * or the call's own claims may have kept it out, the call tries once more.
+ * Resolves to null only if the store has refused the lock because of another holder, and not because of one of the
+ * call's own claims.
  *
  * @param jointTry the claim with which the call has tried the lock together with others.
  */
@@ -21,40 +22,36 @@ export async function acquireLaterLock(
   options: ResolvedOptions,
   jointTry: Claim | undefined,
 ): Promise<HeldLease | null> {
-  const { wait, signal } = options;
+  const { wait, timeout, signal } = options;
   signal?.throwIfAborted();
-  const own = jointTry?.needsRelease ? [jointTry] : [];
-  if (wait > 0) {
-    const end = clock.monotonic() + wait;
-    const queue = LocalQueue.at(lock);
-    const waiter = queue.join(options);
-    try {
-      const lease = await outcomeOf(waiter);
-      if (lease || own.length === 0) return lease;
-    } catch (error) {
-      // The earlier locks may have left too little time for an answer.
-      if (clock.monotonic() < end || !(error instanceof StoreError)) throw error;
-    }
-    if (waiter.claim && queue.cede(waiter.claim)) own.push(waiter.claim);
-  }
-  return tryBeside(own, lock, options);
+  const end = clock.monotonic() + wait;
+  const tryOnce = () => acquireOrWait(lock, { ...options, wait: 0 });
+  const queue = wait > 0 ? LocalQueue.at(lock) : undefined;
+  const waiter = queue?.join(options);
+  let isInDoubt = jointTry?.needsRelease === true;
+  const lease = await (waiter ? outcomeOf(waiter) : tryOnce()).catch((error) => {
+    if (wait === 0 || clock.monotonic() < end || !(error instanceof StoreError)) throw error;
+    // The earlier locks may have left too little time for an answer. Ask once, since only an answer can say "held".
+    isInDoubt = true;
+    return tryOnce();
+  });
+  if (lease || !isInDoubt) return lease;
+  const own = [jointTry, waiter?.claim].filter((claim) => claim !== undefined);
+  const freed = awaitRelease(own, queue);
+  const mayHaveHeld = await withDeadline(timeout, signal, (over) => Promise.race([freed, over]));
+  if (mayHaveHeld === undefined)
+    throw reportStoreError(lock, 'acquire', noAnswer(lock.session.store, timeout));
+  return mayHaveHeld ? tryOnce() : null;
 }
 
-/** Tries once, and makes sure that none of the call's `own` claims has caused a refusal. */
-async function tryBeside(
-  own: readonly Claim[],
-  lock: Lock,
-  options: ResolvedOptions,
-): Promise<HeldLease | null> {
-  const tryOnce = () => acquireOrWait(lock, { ...options, wait: 0 });
-  // A refused try releases the suspects, and asks again. A claim that is still asking could take the lock after that.
-  const asking = own.filter(({ pendingAnswer }) => pendingAnswer);
-  for (const claim of own) claim.abandon({ isSuspect: !claim.pendingAnswer });
-  const lease = await tryOnce();
-  if (lease || asking.length === 0) return lease;
-  const answers = Promise.allSettled(asking.map(({ pendingAnswer }) => pendingAnswer));
-  await withDeadline(options.timeout, options.signal, (end) => Promise.race([answers, end]));
-  if (!asking.some(({ mayHaveHeld }) => mayHaveHeld)) return null;
-  for (const claim of asking) claim.abandon({ isSuspect: true });
-  return tryOnce();
+/** Resolves to false if none of the claims can have had the lock, and otherwise to true once they are released. */
+async function awaitRelease(claims: Claim[], queue: LocalQueue | undefined): Promise<boolean> {
+  await Promise.allSettled(claims.map(({ pendingAnswer }) => pendingAnswer));
+  if (!claims.some(({ mayHaveHadLock }) => mayHaveHadLock)) return false;
+  // The release of one claim may reserve the lock for the place of the other, so that place has to go, too.
+  for (const claim of claims) queue?.abandonUnlessUsed(claim);
+  // Their clean-ups may be waiting in line, or pausing after a failure.
+  const left = claims.filter(({ state, needsRelease }) => state === 'abandoned' && needsRelease);
+  await Promise.all(left.map((claim) => claim.release()));
+  return true;
 }
