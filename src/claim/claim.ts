@@ -107,11 +107,6 @@ export class Claim implements Lock {
     return this.#requests.longestTtl;
   }
 
-  /** Whether the store has granted the last attempt, or may have done so unnoticed. */
-  get mayHaveHadLock(): boolean {
-    return this.#requests.lastAnswer === 'grant' || !this.#requests.acquires.isAnswered;
-  }
-
   /** Whether the store may have the lock or a place for the token, or may still give it one. */
   get needsRelease(): boolean {
     return this.#requests.needsRelease;

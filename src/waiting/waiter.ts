@@ -57,6 +57,8 @@ export class Waiter implements Linked<Waiter> {
   readonly lock: Lock;
   /** The claim that has last asked for this caller. */
   claim: Claim | undefined;
+  /** The outcome of that attempt. The claim may have asked for the next caller since. */
+  lastAnswer: Promise<Attempt> | undefined;
   readonly #queue: Queue;
   readonly #waitEnd: Alarm;
   readonly #stopListening: (() => void) | undefined;
@@ -103,7 +105,8 @@ export class Waiter implements Linked<Waiter> {
     this.claim = claim;
     try {
       const how = { patience, isWanted: () => !this.#isOver };
-      const answer = await this.inContext(() => claim.ask(how, options));
+      this.lastAnswer = this.inContext(() => claim.ask(how, options));
+      const answer = await this.lastAnswer;
       if (now() - start < options.ttl / 2) this.#wasPaused = false;
       if (!answer.granted || claim.remaining > 0 || this.#wasPaused) return answer;
       claim.abandon();

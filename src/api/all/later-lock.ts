@@ -6,8 +6,10 @@ import type { Claim } from '../../claim/claim.js';
 import { noAnswer, reportStoreError } from '../../claim/store-errors.js';
 import type { HeldLease } from '../../lease/lease.js';
 import type { ResolvedOptions } from '../../lease/options.js';
+import { withdrawn } from '../../session/load/admission.js';
 import type { Lock } from '../../session/session.js';
 import { LocalQueue } from '../../waiting/local-queue.js';
+import type { Waiter } from '../../waiting/waiter.js';
 import { acquireOrWait, outcomeOf } from '../acquire.js';
 import { withDeadline } from './deadline.js';
 
@@ -28,7 +30,8 @@ export async function acquireLaterLock(
   const tryOnce = () => acquireOrWait(lock, { ...options, wait: 0 });
   const queue = wait > 0 ? LocalQueue.at(lock) : undefined;
   const waiter = queue?.join(options);
-  let isInDoubt = jointTry?.needsRelease === true;
+  const joint = jointTry?.needsRelease ? jointTry : undefined;
+  let isInDoubt = joint !== undefined;
   const lease = await (waiter ? outcomeOf(waiter) : tryOnce()).catch((error) => {
     if (wait === 0 || clock.monotonic() < end || !(error instanceof StoreError)) throw error;
     // The earlier locks may have left too little time for an answer. Ask once, since only an answer can say "held".
@@ -36,22 +39,29 @@ export async function acquireLaterLock(
     return tryOnce();
   });
   if (lease || !isInDoubt) return lease;
-  const own = [jointTry, waiter?.claim].filter((claim) => claim !== undefined);
-  const freed = awaitRelease(own, queue);
+  const freed = releaseOwnClaims(joint, waiter, queue);
   const mayHaveHeld = await withDeadline(timeout, signal, (over) => Promise.race([freed, over]));
   if (mayHaveHeld === undefined)
     throw reportStoreError(lock, 'acquire', noAnswer(lock.session.store, timeout));
   return mayHaveHeld ? tryOnce() : null;
 }
 
-/** Resolves to false if none of the claims can have had the lock, and otherwise to true once they are released. */
-async function awaitRelease(claims: Claim[], queue: LocalQueue | undefined): Promise<boolean> {
-  await Promise.allSettled(claims.map(({ pendingAnswer }) => pendingAnswer));
-  if (!claims.some(({ mayHaveHadLock }) => mayHaveHadLock)) return false;
-  // The release of one claim may reserve the lock for the place of the other, so that place has to go, too.
-  for (const claim of claims) queue?.abandonUnlessUsed(claim);
+/** Resolves to false if neither claim can have had the lock, and otherwise to true once they are released. */
+async function releaseOwnClaims(
+  joint?: Claim,
+  waiter?: Waiter,
+  queue?: LocalQueue,
+): Promise<boolean> {
+  const [answer] = await Promise.allSettled([waiter?.lastAnswer, joint?.pendingAnswer]);
+  const mayBeGranted =
+    answer.status === 'rejected' ? answer.reason !== withdrawn : answer.value?.granted;
+  if (!joint && !mayBeGranted) return false;
+  // The release of the joint try may reserve the lock for the waiter's place, so that place has to go, too.
+  if (waiter?.claim) queue?.abandonUnlessUsed(waiter.claim);
   // Their clean-ups may be waiting in line, or pausing after a failure.
-  const left = claims.filter(({ state, needsRelease }) => state === 'abandoned' && needsRelease);
-  await Promise.all(left.map((claim) => claim.release()));
+  const releases = [joint, waiter?.claim].map(
+    (claim) => claim?.state === 'abandoned' && claim.needsRelease && claim.release(),
+  );
+  await Promise.all(releases);
   return true;
 }
