@@ -23,8 +23,8 @@ import { refusingEviction } from './eviction.js';
 import {
   extendingEach,
   extendShare,
-  freeEach,
   freeOrReserve,
+  releaseEach,
   returnRefusal,
   skipUnlessPrevious,
 } from './lua/branches.js';
@@ -66,8 +66,8 @@ end`),
 );
 
 /** Deletes the lock if it still has the token and its queue is empty, and wakes the processes that watch it. */
-const free = `
-local function free(lock, queue, token, channel)
+const releaseIfUnawaited = `
+local function releaseIfUnawaited(lock, queue, token, channel)
   if try('GET', lock) ~= token then return 0 end
   local waiting = try('ZCARD', queue)
   if waiting ~= 0 and type(waiting) == 'number' then return 0 end
@@ -78,11 +78,11 @@ end`;
 
 const releaseScript = script(`
 local lock, queue, places, holders = unpack(KEYS)
-local token, channel, heir = unpack(ARGV)${free}
-if not heir and free(lock, queue, token, channel) == 1 then return 1 end
+local token, channel, heir = unpack(ARGV)${releaseIfUnawaited}
+if not heir and releaseIfUnawaited(lock, queue, token, channel) == 1 then return 1 end
 ${freeOrReserve}`);
 
-const batchReleaseScript = script(free + freeEach);
+const batchReleaseScript = script(releaseIfUnawaited + releaseEach);
 
 /**
  * Locks shared by all processes that use the same Redis database. Needs Redis 5 or later.

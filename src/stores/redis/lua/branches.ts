@@ -67,14 +67,14 @@ return answers`;
  * The client may put a prefix before each key, but not before the names of channels. So the last argument, `keyLength`,
  * is the length in bytes of the first key without that prefix. The channel of a lock is its key from `start` on.
  *
- * Needs the function `free`, and returns a list with its result for each lock.
+ * Needs the function `releaseIfUnawaited`, and returns a list with its result for each lock.
  */
-export const freeEach = `
+export const releaseEach = `
 local firstKey, keyLength = KEYS[1], ARGV[#ARGV]
 local answers, start = {}, #firstKey - keyLength + 1
 for index = 1, #ARGV - 1 do
   local lock, queue, token = KEYS[2 * index - 1], KEYS[2 * index], ARGV[index]
-  answers[index] = free(lock, queue, token, string.sub(lock, start))
+  answers[index] = releaseIfUnawaited(lock, queue, token, string.sub(lock, start))
 end
 return answers`;
 
