@@ -46,7 +46,7 @@ export async function acquireLaterLock(
   return mayHaveHeld ? tryOnce() : null;
 }
 
-/** Resolves to false if neither claim can have had the lock, and otherwise to true once they are released. */
+/** Resolves to false if neither claim can have had the lock, and otherwise to true once their releases have ended. */
 async function releaseOwnClaims(
   joint?: Claim,
   waiter?: Waiter,
@@ -56,12 +56,15 @@ async function releaseOwnClaims(
   const mayBeGranted =
     answer.status === 'rejected' ? answer.reason !== withdrawn : answer.value?.granted;
   if (!joint && !mayBeGranted) return false;
+  // The next caller may be asking with the waiter's place.
+  await waiter?.claim?.pendingAnswer?.catch(() => {});
   // The release of the joint try may reserve the lock for the waiter's place, so that place has to go, too.
   if (waiter?.claim) queue?.abandonUnlessUsed(waiter.claim);
   // Their clean-ups may be waiting in line, or pausing after a failure.
   const releases = [joint, waiter?.claim].map(
     (claim) => claim?.state === 'abandoned' && claim.needsRelease && claim.release(),
   );
-  await Promise.all(releases);
+  // If a release fails, its claim becomes a suspect, which the next try takes into account.
+  await Promise.allSettled(releases);
   return true;
 }
