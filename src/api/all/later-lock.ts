@@ -64,7 +64,8 @@ async function releaseOwnClaims(
   const releases = [joint, waiter?.claim].map(
     (claim) => claim?.state === 'abandoned' && claim.needsRelease && claim.release(),
   );
-  // If a release fails, its claim becomes a suspect, which the next try takes into account.
-  await Promise.allSettled(releases);
+  // If a release fails, its claim becomes a suspect. The next try is sure to release only one suspect.
+  const [ofJoint, ofPlace] = await Promise.allSettled(releases);
+  if (ofJoint?.status === 'rejected' && ofPlace?.status === 'rejected') throw ofJoint.reason;
   return true;
 }
