@@ -158,7 +158,7 @@ export function resolveOptionsOf(
   }
   const isSignal = signal === undefined || signal instanceof AbortSignal;
   must(TypeError, isSignal, 'signal', 'be an AbortSignal', signal);
-  if (checkLimit(lock, 'limit', limit) > 1) checkSharing(lock, store, limit);
+  checkSharing(lock, store, 'limit', limit);
   const wait = readWait(lock, givenWait);
   must(TypeError, typeof waitForStore === 'boolean', 'waitForStore', 'be a boolean', waitForStore);
   // `locked` and `once` do not wait by default, so the option alone would do nothing.
@@ -168,12 +168,14 @@ export function resolveOptionsOf(
   return { ttl: life, renew, minHold, maxHold, timeout, signal, limit, wait, waitForStore };
 }
 
-function checkSharing(lock: Callee, { acquireShared, limits }: LockStore, limit: number): void {
+/** Checks a limit of holders, and that the store can keep it. */
+export function checkSharing(lock: Callee, store: LockStore, option: string, limit: number): void {
+  if (checkLimit(lock, option, limit) === 1) return;
   const must = requirements(lock);
   const alone = 'be 1, since the store cannot share locks';
-  must(TypeError, typeof acquireShared === 'function', 'limit', alone, limit);
-  const isKept = limit === Infinity || limits !== 'unlimited';
-  must(TypeError, isKept, 'limit', 'be 1 or Infinity, since the store cannot count', limit);
+  must(TypeError, typeof store.acquireShared === 'function', option, alone, limit);
+  const isKept = limit === Infinity || store.limits !== 'unlimited';
+  must(TypeError, isKept, option, 'be 1 or Infinity, since the store cannot count', limit);
 }
 
 /** Checks the option `wait`, and returns it in milliseconds, or as Infinity. */

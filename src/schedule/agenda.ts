@@ -4,6 +4,7 @@
 import { clock } from '../base/time/clock.js';
 import { type AuditTerms, audit } from './audit.js';
 import { DueRun } from './due-run.js';
+import { recordQueued } from './group.js';
 import type { Plan } from './plan.js';
 import { hasSucceeded, shortestRetain } from './records.js';
 import { handOn, handOnFailure, isHandedOn, takeBack } from './reload.js';
@@ -106,6 +107,7 @@ export class Agenda {
     }
     this.#latest = run;
     this.next = run.slot.end;
+    recordQueued(plan, run);
   }
 
   #close(run: DueRun): void {

@@ -3,6 +3,7 @@ import type { Outcome } from '../api/locked.js';
 import { requirements } from '../base/arguments/arguments.js';
 import { forCaller } from '../base/errors/caller-stacks.js';
 import { clock } from '../base/time/clock.js';
+import { enterGroup } from './group.js';
 import { lockJob, type Result, runAttempt } from './job-attempt.js';
 import { jobNamed, type Plan } from './plan.js';
 import { addToHistory, RunRecords } from './records.js';
@@ -32,7 +33,8 @@ async function attemptByHand(plan: Plan, records: RunRecords): Promise<Result> {
   try {
     const attempts = await records.read();
     if (attempts === 'done') return { outcome: 'done' };
-    const result = await runAttempt(plan, records, lock.lease, attempts.count + 1);
+    if (plan.group && !(await enterGroup(plan, plan.group, lock, 0))) return { outcome: 'held' };
+    const result = await runAttempt(plan, records, lock, attempts.count + 1);
     const isDone = 'isDone' in result ? result.isDone : result.outcome === 'ran';
     if (isDone) addToHistory(plan, 'success by hand');
     return result;

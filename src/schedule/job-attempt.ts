@@ -35,7 +35,9 @@ export interface Failure {
 /** The job's lock, for one attempt. */
 export interface JobLock {
   readonly lease: HeldLease;
-  /** Releases the lock. Never rejects: if the lease was still held, a failure becomes a process warning. */
+  /** Set by `enterGroup`. */
+  groupLease?: HeldLease;
+  /** Releases both leases. Never rejects. */
   release(): Promise<void>;
 }
 
@@ -52,12 +54,18 @@ export async function lockJob(plan: Plan, wait: number): Promise<JobLock | undef
     stopListening();
     // Creating a signal is slow, so leave it alone unless the body has read it.
     if (lease.isWatched) dropListeners(lease.signal);
-    const { held } = lease;
-    await lease
-      .release()
-      .catch((error) => held && warn(error.message, 'DLOCK_RELEASE_IN_DOUBT', error));
+    await Promise.all([releaseOrWarn(lease), lock.groupLease && releaseOrWarn(lock.groupLease)]);
   };
-  return { lease, release };
+  const lock: JobLock = { lease, release };
+  return lock;
+}
+
+/** If the lease was still held, a failure becomes a process warning. */
+function releaseOrWarn(lease: HeldLease): Promise<unknown> {
+  const { held } = lease;
+  return lease
+    .release()
+    .catch((error) => held && warn(error.message, 'DLOCK_RELEASE_IN_DOUBT', error));
 }
 
 /**
@@ -70,7 +78,7 @@ export async function lockJob(plan: Plan, wait: number): Promise<JobLock | undef
 export async function runAttempt(
   plan: Plan,
   records: RunRecords,
-  lease: HeldLease,
+  { lease, groupLease }: JobLock,
   attempt: number,
   report?: (failure: Failure, mayBeDone: boolean) => void,
 ): Promise<Result> {
@@ -88,6 +96,7 @@ export async function runAttempt(
     return failure;
   };
   const runBody = async (run: Run) => {
+    groupLease?.assertHeld();
     lease.assertHeld();
     aborting.throwIfAborted();
     const recordIn: Run['recordIn'] = (query) => {
@@ -140,11 +149,12 @@ async function recordFailure(
   return failure;
 }
 
-function failureOf(error: unknown, { name, shutdown }: Plan, lease: HeldLease): Failure {
+function failureOf(error: unknown, { name, group, shutdown }: Plan, lease: HeldLease): Failure {
   const isInterrupted = lease.signal.aborted && isEcho(error, lease);
   const loss = lease.lost.reason ?? error;
+  const isOurs = loss instanceof LeaseLostError && [name, group?.name].includes(loss.lock);
   // A body that exceeded `maxHold` would probably do so again.
-  const isLost = loss instanceof LeaseLostError && loss.lock === name && loss.reason !== 'max-hold';
+  const isLost = isOurs && loss.reason !== 'max-hold';
   return {
     // After a stop, every error counts as `stopped`: a client that is aborted, or that the shutdown has closed, throws
     // an error of its own.

@@ -13,14 +13,14 @@
 import { clock } from '../base/time/clock.js';
 import { sleepUnlessAborted } from '../base/time/sleep.js';
 import { throughBacklog } from './backlog.js';
-import type { Plan } from './plan.js';
+import { type Plan, standbyInterval } from './plan.js';
 import { ageOfLastFailure, type RunRecords } from './records.js';
 import { failureHandedOn, type KnownFailure } from './reload.js';
 import { tolerance } from './witness.js';
 
 /**
  * For how many milliseconds at most a server that has failed lets the others go first. This is longer than the pause
- * between two polls of a server that waits for the lock.
+ * between two polls of a server that waits for the lock. In a group, `standbyInterval` is added.
  */
 const longestHeadStart = 1_500;
 
@@ -140,6 +140,6 @@ export class RetryPause {
   }
 
   get #headStart(): number {
-    return Math.min(longestHeadStart, this.#plan.terms.ttl / 2);
+    return Math.min(longestHeadStart, this.#plan.terms.ttl / 2) + standbyInterval(this.#plan);
   }
 }

@@ -18,6 +18,8 @@ export interface Situation {
   readonly isOver: boolean;
   /** Whether the job was scheduled here at most a ttl after the run's time had run out. */
   readonly cameInTime: boolean;
+  /** Whether the job has `concurrency`, and the run has become due on some server. */
+  readonly isQueued: boolean;
 }
 
 /** The options of the job. */
@@ -44,7 +46,7 @@ const mostAttempts = 20;
 const longestPause = 3_600_000;
 
 export function decide(
-  { attempts: { count, unended, last }, part, isOver, cameInTime }: Situation,
+  { attempts: { count, unended, last }, part, isOver, cameInTime, isQueued }: Situation,
   { attempts: limit, retryDelay }: Retries,
 ): Verdict {
   const isExhausted =
@@ -54,7 +56,8 @@ export function decide(
   if (last === 'failed' && cameLater(part) && (isExhausted || (isOver && !cameInTime)))
     return { do: 'leave' };
   if (isExhausted) return { do: 'give up' };
-  if (count === 0 && cameLater(part)) return { do: part === 'expecting' ? 'report' : 'leave' };
+  if (count === 0 && cameLater(part) && !isQueued)
+    return { do: part === 'expecting' ? 'report' : 'leave' };
   if (isOver) return { do: 'report' };
   return { do: 'begin', pause: last === 'failed' ? pauseAfter(count, retryDelay) : 0 };
 }

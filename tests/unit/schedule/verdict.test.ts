@@ -14,6 +14,7 @@ interface Facts {
   readonly isOver: boolean;
   readonly cameInTime: boolean;
   readonly cameLater: boolean;
+  readonly isQueued: boolean;
   readonly part: Part;
 }
 
@@ -27,9 +28,11 @@ const rows: Record<string, (facts: Facts) => boolean> = {
   'The last attempt failed, this server came later, and the time had run out more than a ttl before it came.':
     (run) => run.hasFailed && run.cameLater && run.isOver && !run.cameInTime,
   'No attempt is left.': (run) => run.isExhausted,
-  'It never began, this server came later, and the job had succeeded before.': (run) =>
-    run.count === 0 && run.part === 'expecting',
-  'It never began, and this server came later.': (run) => run.count === 0 && run.cameLater,
+  'It never began and is not queued, this server came later, and the job had succeeded before.': (
+    run,
+  ) => run.count === 0 && !run.isQueued && run.part === 'expecting',
+  'It never began and is not queued, and this server came later.': (run) =>
+    run.count === 0 && !run.isQueued && run.cameLater,
   'No time is left.': (run) => run.isOver,
   'The last attempt failed.': (run) => run.hasFailed,
   'It never began, or the last attempt was stopped or interrupted.': (run) => !run.hasFailed,
@@ -71,7 +74,8 @@ function* combinations() {
       for (const part of ['due', 'tried', 'late', 'expecting'] as const)
         for (const isOver of [false, true])
           for (const cameInTime of [false, true])
-            yield { attempts, limit, part, isOver, cameInTime };
+            for (const isQueued of [false, true])
+              yield { attempts, limit, part, isOver, cameInTime, isQueued };
 }
 
 test('each verdict is that of the first matching row in the manual, and each row is needed', () => {
@@ -81,7 +85,7 @@ test('each verdict is that of the first matching row in the manual, and each row
     Object.keys(rows),
   );
   const unused = new Set(table);
-  for (const { attempts, limit, part, isOver, cameInTime } of combinations()) {
+  for (const { attempts, limit, part, isOver, cameInTime, isQueued } of combinations()) {
     const facts: Facts = {
       count: attempts.count,
       hasFailed: attempts.last === 'failed',
@@ -92,12 +96,16 @@ test('each verdict is that of the first matching row in the manual, and each row
           : attempts.count >= limit,
       isOver,
       cameInTime,
+      isQueued,
       cameLater: ['late', 'expecting'].includes(part),
       part,
     };
     const row = table.find(({ run }) => rows[run]?.(facts)) ?? assert.fail('no row matches');
     unused.delete(row);
-    const verdict = decide({ attempts, part, isOver, cameInTime }, { attempts: limit, retryDelay });
+    const verdict = decide(
+      { attempts, part, isOver, cameInTime, isQueued },
+      { attempts: limit, retryDelay },
+    );
     assert.deepEqual(verdict, verdicts[row.server]?.(facts), JSON.stringify(facts));
   }
   assert.deepEqual([...unused], []);
@@ -107,7 +115,7 @@ test('the pause grows up to an hour, and a longer retryDelay is kept', () => {
   const pauseOf = (count: number, retryDelay: number) => {
     const attempts = { count, unended: 0, last: 'failed' } as const;
     const verdict = decide(
-      { attempts, part: 'due', isOver: false, cameInTime: true },
+      { attempts, part: 'due', isOver: false, cameInTime: true, isQueued: false },
       { attempts: Infinity, retryDelay },
     );
     return verdict.do === 'begin' && verdict.pause;
