@@ -6,6 +6,7 @@ import { memcachedMutants } from './memcached/mutants.js';
 import { outageMutants } from './outage-mutants.js';
 import { quorumMutants } from './quorum-mutants.js';
 import { scripts } from './scenarios.js';
+import { groupMutants } from './schedule/group-mutants.js';
 import { scheduleMutants } from './schedule/mutants.js';
 import { serverMutants } from './server-mutants.js';
 import { severalMutants } from './several-mutants.js';
@@ -29,4 +30,5 @@ export const mutantGroups: readonly MutantGroup[] = [
   { group: 'outages', mutants: outageMutants, scripts: scripts.outages },
   { group: 'memcached', mutants: memcachedMutants, scripts: scripts.memcached },
   { group: 'schedule', mutants: scheduleMutants, scripts: scripts.schedule },
+  { group: 'groups', mutants: groupMutants, scripts: scripts.groups },
 ];

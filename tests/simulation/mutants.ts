@@ -1,7 +1,7 @@
 /**
  * `npm run stress mutants`: breaks the code in one way after another, and checks that the simulation notices each. Exits with
  * 1 if a mutant survives. Arguments select mutants by a part of their name or file, or by their group: `server`,
- * `core`, `waiting`, `load`, `sharing`, `several`, `quorum`, `outages`, `memcached`, `schedule` or `search`.
+ * `core`, `waiting`, `load`, `sharing`, `several`, `quorum`, `outages`, `memcached`, `schedule`, `groups` or `search`.
  */
 import type * as fc from 'fast-check';
 import { compileCore, type Mutant } from './core.js';

@@ -17,15 +17,7 @@ const punctual = 1_000;
 export function checkBeginning(history: History, attempt: Attempt): void {
   const { member, generation, run, start } = attempt;
   const about = `${named(run)} on ${member.process.name}`;
-  for (const other of history.running) {
-    if (other.run.job !== run.job || !other.isAtWork()) continue;
-    const details = `${about} beside ${named(other.run)} on ${other.member.process.name}`;
-    // `job.run` never pauses.
-    const isExcused = attempt.isByHand
-      ? history.had(['data loss'], start - history.script.options.ttl)
-      : wasPunctualAfterLoss(history, attempt);
-    must(isExcused, 'a job runs one body at a time', details);
-  }
+  checkOverlaps(history, attempt, about);
   for (const earlier of run.attempts) {
     if (earlier.end?.how !== 'succeeded') continue;
     must(mayBeUnrecorded(history, earlier), 'a run that has succeeded does not begin again', about);
@@ -48,6 +40,22 @@ export function checkBeginning(history: History, attempt: Attempt): void {
   if (generation.startWall >= run.wall && !isHandedOn) checkResumption(history, attempt, about);
 }
 
+function checkOverlaps(history: History, attempt: Attempt, about: string): void {
+  const { ttl, concurrency } = history.script.options;
+  // `job.run` never pauses.
+  const isExcused = () =>
+    attempt.isByHand
+      ? history.had(['data loss'], attempt.start - ttl)
+      : wasPunctualAfterLoss(history, attempt);
+  const others = [...history.running].filter((other) => other.isAtWork());
+  for (const other of others.filter(({ run }) => run.job === attempt.run.job)) {
+    const details = `${about} beside ${named(other.run)} on ${other.member.process.name}`;
+    must(isExcused(), 'a job runs one body at a time', details);
+  }
+  const hasRoom = others.length < (concurrency?.limit ?? Infinity);
+  must(hasRoom || isExcused(), 'a group runs at most `limit` bodies at a time', about);
+}
+
 /**
  * Whether the store has lost its data before this server's punctual second was over. That second begins at the due time,
  * or when the server has finished the previous run. A backlog does not make it longer.
@@ -65,8 +73,10 @@ function wasPunctualAfterLoss(history: History, { member, run, start }: Attempt)
 /** Whether the store may not know of a success. An outage of the store itself is no excuse: all servers wait for it. */
 function mayBeUnrecorded(
   history: History,
-  { member, generation, run, start, end }: Attempt,
+  { member, generation, run, start, end, isRejected }: Attempt,
 ): boolean {
+  // `job.run` leaves a record that has failed to its caller.
+  if (isRejected) return true;
   const { options, store } = history.script;
   if (history.had(['data loss'], start - options.ttl)) return true;
   // If the record has failed, an error follows.
@@ -134,11 +144,15 @@ function checkResumption(
   { generation, run, number }: Attempt,
   about: string,
 ): void {
-  const { attempts, catchUp } = history.script.options;
+  const { attempts, catchUp, concurrency } = history.script.options;
   if (catchUp && generation.startWall - run.wall <= catchUp) return;
   const invariant = 'a process that starts only resumes an interrupted run';
   must(catchUp !== 0, invariant, `${about}, although catchUp is 0`);
-  must(number > 1 || run.attempts.length > 0, invariant, `${about}, which has never begun`);
+  const hasBegun = number > 1 || run.attempts.length > 0;
+  const dueUntil = run.wall + Math.max(catchUp ?? 0, punctual);
+  const mayHaveWaited =
+    concurrency && history.generations.some((each) => each.startWall < dueUntil);
+  must(hasBegun || Boolean(mayHaveWaited), invariant, `${about}, which has never begun`);
   // A failure or a death may be unknown to the store.
   if (attempts !== undefined || history.had([...outages, 'data loss'], run.due - history.skew))
     return;

@@ -164,6 +164,27 @@ export class History {
     }
   }
 
+  /** Whether the job has `concurrency`, and the run became due on a server that had time to tell the store. */
+  isQueued({ due, wall }: Run): boolean {
+    const { options, store } = this.script;
+    if (!options.concurrency) return false;
+    const [from, to] = [due - this.skew, due + this.skew + 1_000];
+    if (this.had(outages, from - 2 * store.timeout, to) || this.had(['data loss'], from))
+      return false;
+    return this.generations.some((each) => each.startWall < wall && servedUntil(each) > to);
+  }
+
+  /** Whether a body of one job can keep the other job waiting. */
+  compete(job: string, other: string): boolean {
+    return job === other || this.script.options.concurrency !== undefined;
+  }
+
+  /** For how long a server that stands by may not notice that the job's lock is free. */
+  get standbyInterval(): number {
+    const { concurrency, ttl } = this.script.options;
+    return concurrency ? ttl / 2 : 0;
+  }
+
   /** All runs of all jobs that were due by then. */
   dueUntil(time: number): Run[] {
     const runs: Run[] = [];
@@ -188,11 +209,13 @@ export class History {
     return this.faultsIn(...question).length > 0;
   }
 
-  /** The first moment after the last attempt of a run from which no body of its job runs, and nothing fails, for `ms`. */
+  /** The first moment after the last attempt of a run from which no body of its job or group runs, and nothing fails, for `ms`. */
   calmAfter(run: Run, ms: number): number {
     const bodies = this.runs
       .flatMap(({ job, attempts, due }) =>
-        job === run.job ? attempts.filter(({ isByHand }) => isByHand || due <= run.due) : [],
+        this.compete(job, run.job)
+          ? attempts.filter(({ isByHand }) => isByHand || due <= run.due)
+          : [],
       )
       .map(({ start, end }) => ({ from: start, to: end?.at ?? Infinity }));
     let calm = Math.max(run.due, run.attempts.at(-1)?.start ?? 0);

@@ -101,9 +101,11 @@ export class Member {
       this.#byHand = which === 'now' ? which : time.toISOString().replace('.000', '');
       const settle = () => (this.#byHand = undefined);
       const reject = () => {
-        for (const attempt of this.#around.history.running)
-          if (attempt.member === this && attempt.run.period === this.#byHand)
-            attempt.isRejected = true;
+        for (const { period, attempts } of this.#around.history.runs) {
+          const last = attempts.at(-1);
+          if (period === this.#byHand && last?.member === this && last.isByHand)
+            last.isRejected = true;
+        }
         settle();
       };
       this.#jobs[0]?.run(which === 'now' ? undefined : time).then(settle, reject);

@@ -63,15 +63,19 @@ function endOf({ script }: History, { start, end }: Attempt): number {
 }
 
 /** Two ttls, and time for the requests, a poll, the head start of other servers, and a store that rounds up. */
-function takeoverTime({ script: { options, store }, skew }: History, count: number): number {
-  return 2 * options.ttl + 2_500 + store.step + 20 * (count + 2) * store.latency + skew;
+function takeoverTime({ script, skew, standbyInterval }: History, count: number): number {
+  const { options, store } = script;
+  const requests = 20 * (count + 2) * store.latency;
+  return 2 * options.ttl + 2_500 + standbyInterval + store.step + requests + skew;
 }
 
-/** The end of the first `ms` milliseconds from `start` on in which nothing fails, and no other run has the job's lock. */
+/** The end of the first `ms` milliseconds from `start` on in which nothing fails, and no other run has the job's lock or is in its group. */
 function afterCalm(history: History, run: Run, start: number, ms: number): number {
   const { timeout } = history.script.store;
   const bodies = history.runs
-    .flatMap((other) => (other.job === run.job && other !== run ? other.attempts : []))
+    .flatMap((other) =>
+      history.compete(other.job, run.job) && other !== run ? other.attempts : [],
+    )
     .map((body) => ({ from: body.start, to: endOf(history, body) }));
   // A request of that time may still be on its way.
   const faults = history.faults.map(({ kind, from, to }) => ({
@@ -128,7 +132,8 @@ function mayBegin(history: History, { run, ending }: Stage, generation: Generati
   const { attempts, catchUp } = history.script.options;
   const lateness = generation.startWall - run.wall;
   const cameLater = lateness >= (catchUp ?? 0);
-  if (cameLater && (ending === undefined || catchUp === 0)) return false;
+  const isInStore = ending !== undefined || history.isQueued(run);
+  if (cameLater && (!isInStore || catchUp === 0)) return false;
   if (mayHaveLeft(history, run, generation)) return false;
   if (attempts !== undefined) return true;
   return (
@@ -143,7 +148,8 @@ export function mayHaveLeft(history: History, run: Run, generation: Generation):
   if (generation.startWall - run.wall < catchUp) return false;
   if (run.attempts.some((each) => each.generation === generation && !each.isByHand)) return false;
   // A late attempt follows a pause of one ttl with the lock, unless it is made by hand.
-  if (history.recordedAt(run, 1, 'began') > generation.start + 2 * ttl) return true;
+  const isLate = history.recordedAt(run, 1, 'began') > generation.start + 2 * ttl;
+  if (isLate && !history.isQueued(run)) return true;
   return run.attempts.some(
     ({ isByHand, number, start }) =>
       isByHand &&

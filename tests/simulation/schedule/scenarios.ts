@@ -305,3 +305,24 @@ export const ofFleet: fc.Arbitrary<FleetScript> = fc.oneof(
   { weight: 3, arbitrary: ofLateRequests },
   { weight: 3, arbitrary: ofQuorum },
 );
+
+/** A few jobs share a limit of one or two, so most faults find some runs waiting. */
+const inGroup = (action: fc.Arbitrary<Action>) => {
+  const usual = oneJob(action, nearlyRight);
+  const concurrency = fc.record({ group: some('group'), limit: some(1, 2, 2) });
+  return fc.record({
+    ...usual,
+    jobs: between(3, 5),
+    options: fc
+      .tuple(usual.options, concurrency)
+      .map(([options, concurrency]) => ({ ...options, concurrency })),
+    store: fc.record({ ...store, shares: some(true), keeps: some(true, true, true, false) }),
+    usualBody: some(100, 1_500, 1_500, 4_000),
+  });
+};
+
+export const ofGroups: fc.Arbitrary<FleetScript> = fc.oneof(
+  { weight: 2, arbitrary: inGroup(ofProcesses) },
+  { weight: 1, arbitrary: inGroup(ofStore) },
+  { weight: 2, arbitrary: inGroup(fc.oneof(ofAll, ofAll, misdelivery)) },
+);

@@ -9,7 +9,7 @@
  * - `beginnings.ts` checks each body that begins, and `verdict.ts` each run at the end. `progress.ts` checks that
  *   each attempt and each report has come in time.
  *
- * `npm run stress simulation schedule` makes many random runs.
+ * `npm run stress simulation schedule groups` makes many random runs, without the option `concurrency` and with it.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -26,16 +26,22 @@ const {
 
 const makeCore = await compileCore();
 
-test('no invariant breaks: a fleet with schedules', async (context) => {
-  const { failure, figures } = await simulate(makeCore, {
-    scripts: scripts.schedule,
-    runs: Number(runs ?? 60),
-    ...(seed && { seed: Number(seed) }),
-    ...(path && { path }),
+const kinds = [
+  ['a fleet with schedules', scripts.schedule, 60],
+  ['a fleet whose jobs share a limit', scripts.groups, 20],
+] as const;
+
+for (const [title, scripts, usualRuns] of kinds)
+  test(`no invariant breaks: ${title}`, async (context) => {
+    const { failure, figures } = await simulate(makeCore, {
+      scripts,
+      runs: Number(runs ?? usualRuns),
+      ...(seed && { seed: Number(seed) }),
+      ...(path && { path }),
+    });
+    for (const figure of figures) context.diagnostic(figure);
+    if (failure) assert.fail(failure);
   });
-  for (const figure of figures) context.diagnostic(figure);
-  if (failure) assert.fail(failure);
-});
 
 test('the same seed repeats the life of a fleet exactly', async () => {
   for (const script of await fc.sample(scripts.schedule, { seed: 1, numRuns: 3 })) {

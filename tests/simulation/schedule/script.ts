@@ -15,6 +15,7 @@ export interface FleetScript {
     readonly wait?: number | undefined;
     readonly catchUp?: number | undefined;
     readonly maxHold?: number | undefined;
+    readonly concurrency?: { readonly group: string; readonly limit: number };
   };
   readonly store: ServerTraits & {
     readonly timeout: number;

@@ -41,11 +41,12 @@ function checkReported(history: History, run: Run): void {
   const { options, timetable } = history.script;
   const last = run.attempts.at(-1);
   // Without `maxHold`, a body may take as long as it likes.
-  if (last && !last.end && options.maxHold === undefined) return;
+  if (options.maxHold === undefined && run.attempts.some(({ end }) => !end)) return;
   // The caller of `job.run` gets its error.
   if (last?.isByHand && (last.isRejected || last.end?.how !== 'killed')) return;
-  const isInStore =
-    last && options.catchUp !== 0 && !history.had(['data loss'], last.start - options.ttl);
+  const isWaiting = !last && history.isQueued(run);
+  const hasBegun = last && !history.had(['data loss'], last.start - options.ttl);
+  const isInStore = (isWaiting || hasBegun) && options.catchUp !== 0;
   // A process that starts looks at the latest due run, and at the one before.
   const latestStart = isInStore ? run.wall + 2 * timetable.interval : run.wall;
   const witness = history.members.find(
@@ -55,7 +56,10 @@ function checkReported(history: History, run: Run): void {
     ({ what }) => what === 'error' || (what === 'held' && !isInStore),
   );
   const details = `${named(run)}, although ${witness?.process.name} is still running`;
-  must(isTold || !witness, 'a run is completed or reported', details);
+  const invariant = isWaiting
+    ? 'a run that waits for its group is done or reported'
+    : 'a run is completed or reported';
+  must(isTold || !witness, invariant, details);
 }
 
 /** If the fleet was calm for long enough before the next run, a server that may begin the run has done so. */
@@ -91,7 +95,7 @@ function mayBegin(
   if (attempts === undefined && history.counted(run) >= 20) return false;
   if (attempts === undefined && hasReported(run, member, 'failed')) return false;
   if (attempts === undefined && !isNew) return !mayHaveThreeDeaths(history, run, at);
-  if (isNew && (!last || catchUp === 0)) return false;
+  if (isNew && ((!last && !history.isQueued(run)) || catchUp === 0)) return false;
   // The store may not know how the attempts have ended.
   const since = run.due - history.skew;
   if (history.had([...outages, 'data loss'], since, at)) return false;
@@ -156,7 +160,7 @@ function checkPause(history: History, run: Run): void {
     ({ from }) => from <= run.due + options.ttl + history.skew,
   );
   // With `catchUp`, the fleet is busy with the run before.
-  if (run.due !== firstDue || isDisturbed || options.catchUp) return;
+  if (run.due !== firstDue || isDisturbed || options.catchUp || options.concurrency) return;
   // A server whose clock is behind may be checking the lock for the previous run.
   if (Math.max(...clocks) - Math.min(...clocks) > 1_000) return;
   // Two servers may split the remaining votes of a quorum. A third is then refused, and may win the lock as a standby.
