@@ -36,7 +36,7 @@ describe('a reader who follows a page sees what it shows', { concurrency: true }
       assert.ok(output, 'the page shows what the program prints');
       await using server = await startRedis();
       using project = new Project({ DLOCK_STORE: server.url, NEXT_RUNTIME: 'nodejs' });
-      const everySecond = code.replace(/(schedule\(store, '[^']+', )'[^']+'/, "$1'* * * * * *'");
+      const everySecond = code.replace(/(schedule\(store, [^,]+, )'[^']+'/, "$1'* * * * * *'");
       const start = code.includes('function register(') ? 'await register();' : '';
       await project.save('job.mjs', everySecond + start);
       const job = project.start('job.mjs');
