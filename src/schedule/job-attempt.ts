@@ -152,7 +152,7 @@ async function recordFailure(
 function failureOf(error: unknown, { name, group, shutdown }: Plan, lease: HeldLease): Failure {
   const isInterrupted = lease.signal.aborted && isEcho(error, lease);
   const loss = lease.lost.reason ?? error;
-  const isOurs = loss instanceof LeaseLostError && [name, group?.name].includes(loss.lock);
+  const isOurs = loss instanceof LeaseLostError && [name, group?.name ?? name].includes(loss.lock);
   // A body that exceeded `maxHold` would probably do so again.
   const isLost = isOurs && loss.reason !== 'max-hold';
   return {

@@ -1,9 +1,13 @@
 /** The option `concurrency`: jobs that share a limit. */
 import assert from 'node:assert/strict';
+import { getEventListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { acquire, type Lease, type LockStore } from '../../../src/index.js';
+import { enterGroup } from '../../../src/schedule/group.js';
 import { schedule } from '../../../src/schedule/index.js';
+import { lockJob } from '../../../src/schedule/job-attempt.js';
+import { readPlan } from '../../../src/schedule/plan.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { cut } from '../../support/scripted-store.js';
 import {
@@ -105,7 +109,8 @@ describe('a run that waits for its group', () => {
     const blocker = await acquire(connect(), 'imports');
     const [job] = start();
     await until(hour + minute);
-    assert.match(`${errors}`, /^[^,]*missed the run 2027-01-01T05:00:00Z.*the group "imports"$/);
+    assert.equal(errors.length, 1);
+    assert.match(`${errors}`, /missed the run 2027-01-01T05:00:00Z.*the group "imports" in time/);
     await Promise.all([job?.stop(), blocker.release()]);
     start();
     await until(hour + 5 * minute);
@@ -149,6 +154,28 @@ describe('a run that waits for its group', () => {
     assert.deepEqual([holder.held, seen.begun], [true, []]);
     await until(2 * minute);
     assert.deepEqual([seen.begun.length, errors], [2, []]);
+  });
+
+  test("leaves the line when the job's lease is lost, and joins it again after the pause", async () => {
+    const store = connectSharing();
+    const { extend } = store;
+    store.extend = async (name, ...rest) =>
+      name === '0' && elapsed() < 15_000 ? false : extend(name, ...rest);
+    const { seen, start } = group(1, working(1), { concurrency: one });
+    const blocker = await acquire(connect(), 'imports');
+    start(store);
+    await until(2 * minute);
+    await blocker.release();
+    await until(2 * minute + 2_000);
+    assert.deepEqual([seen.begun.length, errors], [1, []]);
+  });
+
+  test('leaves no listener on the signals of its job', async () => {
+    const plan = readPlan({ store: connectSharing(), name: 'a' }, '@hourly', () => {}, {});
+    const lock = (await lockJob(plan, 0)) ?? assert.fail('the lock is held');
+    assert.ok(await enterGroup(plan, { name: 'imports', limit: 2 }, lock, Infinity));
+    await lock.release();
+    assert.deepEqual(getEventListeners(plan.shutdown.stopping, 'abort'), []);
   });
 
   test('needs no pause after a request for the group has failed', async () => {
@@ -222,36 +249,38 @@ test('a body that hangs leaves the group after maxHold', async () => {
 });
 
 describe('a server that stands by', () => {
-  test('gets the retry after a failure on a broken server', async () => {
-    const { start } = group(1, working(1), { attempts: 2 });
-    start(connectSharing(), (lease) => working(100)(lease).then(failing));
-    start();
-    await until(2 * minute);
-    assert.deepEqual(outcomes, ['failed', 'ran', 'done']);
-  });
+  const settings = {
+    'with the default wait': {},
+    'with a short wait': { wait: '10s' },
+    'if the next run is due soon': { pattern: '45s' },
+  };
+  for (const [title, options] of Object.entries(settings)) {
+    test(`gets the retry after a failure on a broken server, ${title}`, async () => {
+      const { start } = group(1, working(1), { attempts: 2, ...options });
+      start(connectSharing(), (lease) => working(100)(lease).then(failing));
+      start();
+      await until(44_000);
+      const endings = outcomes.filter((outcome) => outcome === 'failed' || outcome === 'ran');
+      assert.deepEqual(endings, ['failed', 'ran']);
+    });
+  }
 
-  test('starts the next run on time, if the last one was finished after its last try', async () => {
-    const { seen, start } = group(1, working(58_000), { pattern: '1m' });
-    const [first] = start();
-    start();
-    await until(1_000);
-    void first?.stop('1m');
-    await until(61_000);
-    assert.deepEqual(
-      seen.begun.map(({ at }) => Math.round(at / 1_000)),
-      [0, 60],
-    );
-  });
-
-  test('tries once more when its wait ends', async () => {
-    const { seen, start } = group(1, working(minute), { wait: '5s' });
-    const [first] = start();
-    start();
-    await until(3_000);
-    await first?.stop();
-    await until(40_000);
-    assert.equal(seen.begun.length, 2);
-  });
+  const endings = { succeeded: () => {}, failed: failing };
+  for (const [ending, end] of Object.entries(endings)) {
+    test(`starts a run on time, if the one before has ${ending} just before`, async () => {
+      const body: Body = (lease) => working(hour - 2_000)(lease).then(end);
+      const { seen, start } = group(1, body, { attempts: 1 });
+      const [first] = start();
+      start();
+      await until(hour - 1_000);
+      await first?.stop();
+      await until(hour + 1_000);
+      assert.deepEqual(
+        seen.begun.map(({ at }) => at),
+        [0, hour],
+      );
+    });
+  }
 });
 
 test('200 jobs that wait on three servers send as many requests as the manual says', async (t) => {
