@@ -34,7 +34,7 @@ async function attemptByHand(plan: Plan, records: RunRecords): Promise<Result> {
     const attempts = await records.read();
     if (attempts === 'done') return { outcome: 'done' };
     if (plan.group && !(await enterGroup(plan, plan.group, lock, 0))) return { outcome: 'held' };
-    const result = await runAttempt(plan, records, lock, attempts.count + 1);
+    const result = await runAttempt(plan, records, lock.lease, attempts.count + 1);
     const isDone = 'isDone' in result ? result.isDone : result.outcome === 'ran';
     if (isDone) addToHistory(plan, 'success by hand');
     return result;

@@ -78,7 +78,7 @@ function releaseOrWarn(lease: HeldLease): Promise<unknown> {
 export async function runAttempt(
   plan: Plan,
   records: RunRecords,
-  { lease, groupLease }: JobLock,
+  lease: HeldLease,
   attempt: number,
   report?: (failure: Failure, mayBeDone: boolean) => void,
 ): Promise<Result> {
@@ -96,7 +96,6 @@ export async function runAttempt(
     return failure;
   };
   const runBody = async (run: Run) => {
-    groupLease?.assertHeld();
     lease.assertHeld();
     aborting.throwIfAborted();
     const recordIn: Run['recordIn'] = (query) => {
