@@ -138,6 +138,10 @@ function checkMiss(history: History, run: Run, report: Report): void {
     Boolean(options.catchUp) &&
     options.wait !== undefined &&
     success.generation.start > report.at - timeout;
+  // A job that has just been scheduled does not wait for servers whose clocks are a little behind.
+  const isNew = report.member.generations.some(
+    ({ start }) => start <= report.at && report.at < start + 1_000,
+  );
   const isExcused =
     isCaughtUp ||
     success.isByHand ||
@@ -148,7 +152,7 @@ function checkMiss(history: History, run: Run, report: Report): void {
     ) ||
     history.had(outages, report.at - 2 * timeout, report.at, report.member) ||
     recordedAt > success.end.at + options.ttl ||
-    (success.start > report.at - timeout && history.skew > 1_000);
+    (success.start > report.at - timeout && history.skew > (isNew ? 0 : 1_000));
   const details = `${named(run)} by ${report.member.process.name}`;
   must(isExcused, 'a run that succeeded is not reported as missed', details);
 }
