@@ -44,11 +44,12 @@ export async function enterGroup(
 }
 
 /**
- * Records in the background that a run of a job with a group has become due here. A process that starts later then
- * begins the run, even if no other server is left that was waiting for it.
+ * Records in the background that a run of a job with a group has become due. A process that starts later then begins
+ * the run, even if no other server is left that was waiting for it.
  */
 export function recordQueued(plan: Plan, run: DueRun): void {
-  if (plan.group && run.part === 'due') plan.shutdown.track(writeThroughOutages(plan, run));
+  const isQueued = run.part === 'due' || run.records.isQueued;
+  if (plan.group && isQueued) plan.shutdown.track(writeThroughOutages(plan, run));
 }
 
 async function writeThroughOutages(plan: Plan, run: DueRun): Promise<void> {

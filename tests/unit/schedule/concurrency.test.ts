@@ -12,6 +12,7 @@ import { MemoryStore } from '../../../src/stores/memory/index.js';
 import { cut } from '../../support/scripted-store.js';
 import {
   type Body,
+  clock,
   connect,
   elapsed,
   errors,
@@ -132,6 +133,20 @@ describe('a run that waits for its group', () => {
     assert.equal(seen.begun.length, 1);
   });
 
+  test('outlives its server after the store has lost its data', async () => {
+    const { seen, start } = group(1, working(1), { concurrency: one });
+    await acquire(connect(), 'imports');
+    const [job] = start();
+    await until(1_000);
+    shared.memory = new MemoryStore();
+    await acquire(connect(), 'imports', { ttl: '5m', renew: false });
+    await until(3 * minute);
+    await job?.stop();
+    start();
+    await until(6 * minute);
+    assert.equal(seen.begun.length, 1);
+  });
+
   test('outlives its server if catchUp has made it due', async () => {
     const blocker = await acquire(connect(), 'imports');
     const { seen, start } = group(1, working(1), { concurrency: one, catchUp: '5m' });
@@ -225,6 +240,22 @@ test('the loss of the lease on the group aborts the body, and interrupts the att
   assert.deepEqual(outcomes, ['lost', 'ran']);
 });
 
+test("a body that has blocked the event loop sees at once that the group's lease has expired", async () => {
+  const store = connectSharing();
+  const { extend } = store;
+  store.extend = (name, ...rest) =>
+    name === 'imports' ? Promise.reject(cut) : extend(name, ...rest);
+  let seen: unknown;
+  const body: Body = async (lease) => {
+    await working(25_000)(lease);
+    clock.block(6_000);
+    seen = [lease.held, lease.remaining, lease.signal.reason?.lock];
+  };
+  group(1, body).start(store);
+  await until(40_000);
+  assert.deepEqual(seen, [false, 0, 'imports']);
+});
+
 test("a body that has lost the job's lease counts towards the limit until it ends", async () => {
   const store = connectSharing();
   const { extend } = store;
@@ -313,7 +344,7 @@ test('job.run says "held" while the group is full, and counts no attempt', async
 test('the warning about a failure says that the retry may have to wait', async () => {
   group(1, failing, { attempts: 2, onError: undefined }).start();
   await until(1_000);
-  assert.match(`${warnings}`, /next attempt in about \d+ s, or later if its group is full/);
+  assert.match(`${warnings}`, /next attempt in about \d+ s at the earliest/);
 });
 
 test('an invalid group is refused before any request', () => {
