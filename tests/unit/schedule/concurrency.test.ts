@@ -240,20 +240,32 @@ test('the loss of the lease on the group aborts the body, and interrupts the att
   assert.deepEqual(outcomes, ['lost', 'ran']);
 });
 
-test("a body that has blocked the event loop sees at once that the group's lease has expired", async () => {
-  const store = connectSharing();
-  const { extend } = store;
-  store.extend = (name, ...rest) =>
-    name === 'imports' ? Promise.reject(cut) : extend(name, ...rest);
-  let seen: unknown;
-  const body: Body = async (lease) => {
-    await working(25_000)(lease);
-    clock.block(6_000);
-    seen = [lease.held, lease.remaining, lease.signal.reason?.lock];
-  };
-  group(1, body).start(store);
-  await until(40_000);
-  assert.deepEqual(seen, [false, 0, 'imports']);
+describe('a body that has blocked the event loop', () => {
+  /** What the body sees right after the block. The lease on the group is never renewed, so it expires first. */
+  async function afterBlock(ms: number, options?: Options): Promise<unknown> {
+    const store = connectSharing();
+    const { extend } = store;
+    store.extend = (name, ...rest) =>
+      name === 'imports' ? Promise.reject(cut) : extend(name, ...rest);
+    let seen: unknown;
+    const body: Body = async (lease) => {
+      await working(25_000)(lease);
+      clock.block(ms);
+      const { lock, reason } = Object(lease.signal.reason);
+      seen = [lease.held, lease.remaining, lock, reason];
+    };
+    group(1, body, options).start(store);
+    await until(50_000);
+    return seen;
+  }
+
+  test("sees at once that the group's lease has expired", async () => {
+    assert.deepEqual(await afterBlock(6_000), [false, 0, 'imports', 'expired']);
+  });
+
+  test('learns that it has exceeded maxHold, even if both leases have expired', async () => {
+    assert.deepEqual(await afterBlock(15_000, { maxHold: '39s' }), [false, 0, '0', 'max-hold']);
+  });
 });
 
 test("a body that has lost the job's lease counts towards the limit until it ends", async () => {
