@@ -37,7 +37,7 @@ async function hintOn(option: string, call = calls.tryAcquire): Promise<string> 
 
 for (const [name, call] of Object.entries(calls)) {
   test(`${name} refuses an unknown option, lists the valid ones, and guesses nothing`, async () => {
-    for (const option of ['colour', 'concurrency', 'ttlSeconds', 'constructor']) {
+    for (const option of ['colour', 'parallel', 'ttlSeconds', 'constructor']) {
       const message = new RegExp(
         `^Unknown option "${option}" of .*: it takes [\\w, ]*ttl[\\w, ]*$`,
       );
