@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict';
 import type { ChildProcess } from 'node:child_process';
 import { describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { openStore } from 'dlock-js/open';
+import { schedule } from 'dlock-js/schedule';
 import { eventually } from '../../../src/testing/fixture.js';
 import { everyStore, stores } from '../../support/every-store.js';
 import { ended, startWorker } from '../../support/workers.js';
@@ -110,4 +113,32 @@ describe('a deployment and a kill lose no import that was waiting', { concurrenc
     assert.equal(new Set(worker.printed().trim().split('\n')).size, 200);
     assert.equal(worker.logged(), '');
   });
+});
+
+describe('a store that cannot count holders keeps only a limit of 1', { concurrency: true }, () => {
+  for (const { kind, start } of everyStore.filter(({ canCount }) => !canCount)) {
+    test(kind, async () => {
+      await using servers = await start();
+      await using store = await openStore(servers.url, { ttl: '10s' });
+      const pattern = dueIn(0);
+      const seen = { running: 0, peak: 0, finished: 0 };
+      const work = async () => {
+        seen.peak = Math.max(seen.peak, ++seen.running);
+        await sleep(200);
+        seen.running -= 1;
+        seen.finished += 1;
+      };
+      const scheduleWith = (name: string, limit: number) =>
+        schedule(store, name, pattern, work, {
+          concurrency: { group: 'imports', limit },
+          catchUp: '1h',
+        });
+      assert.throws(() => scheduleWith('a', limit), /^TypeError: concurrency.limit/);
+
+      await using jobs = new AsyncDisposableStack();
+      for (const name of ['a', 'b', 'c']) jobs.use(scheduleWith(name, 1));
+      await eventually('all imports finish', () => seen.finished === 3, patience);
+      assert.equal(seen.peak, 1);
+    });
+  }
 });

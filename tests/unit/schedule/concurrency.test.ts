@@ -105,7 +105,7 @@ describe('a run that waits for its group', () => {
     assert.deepEqual([seen.begun.length, errors], [1, []]);
   });
 
-  test('is reported when the next run is due, which outlives its server, too', async () => {
+  test('is reported when the next run is due, and a later process does that next run', async () => {
     const { seen, start } = group(1, working(1), { concurrency: one });
     const blocker = await acquire(connect(), 'imports');
     const [job] = start();
@@ -131,6 +131,27 @@ describe('a run that waits for its group', () => {
     start();
     await until(11 * minute);
     assert.equal(seen.begun.length, 1);
+  });
+
+  test('reports an outage within two ttls', async () => {
+    await acquire(connect(), 'imports');
+    group(1, working(1), { concurrency: one }).start();
+    await until(minute);
+    shared.isDown = true;
+    await until(2 * minute + 10_000);
+    assert.match(`${errors}`, /cannot start the run 2027-01-01T05:00:00Z/);
+  });
+
+  test('goes on after a request for the group has hung', async () => {
+    const store = connectSharing();
+    const { acquireShared } = store;
+    let hangs = 1;
+    store.acquireShared = (...request) =>
+      hangs-- > 0 ? new Promise(() => {}) : acquireShared(...request);
+    const { seen, start } = group(4, working(1_000));
+    start(store);
+    await until(10_000);
+    assert.deepEqual([seen.begun.length, seen.peak, errors], [4, 2, []]);
   });
 
   test('outlives its server after the store has lost its data', async () => {
