@@ -12,7 +12,7 @@ body:
     attributes:
       label: Versions
       description: Of dlock-js, Node.js (or Bun, Deno), the client and the server of the store
-      placeholder: dlock-js 1.8.0, Node.js 26.1, redis 6.3, Redis 7.4 with Sentinel
+      placeholder: dlock-js 2.0.0, Node.js 26.1, redis 6.3, Redis 7.4 with Sentinel
     validations:
       required: true
   - type: textarea
