@@ -51,6 +51,28 @@ describe(page, { concurrency: true }, () => {
     await becomesReady();
   });
 
+  test('the probe fails if Redis freezes between the grant and the release', async () => {
+    await using redis = await startRedis();
+    using project = new Project({ DLOCK_STORE: redis.url });
+    // The listener blocks the pod until Redis is frozen.
+    const probing = `import { existsSync, writeSync } from 'node:fs';
+      import { subscribe } from 'dlock-js';
+      subscribe('granted', () => {
+        writeSync(1, 'granted\\n');
+        while (!existsSync('frozen'));
+      });
+      let answer;
+      while (!existsSync('frozen')) answer = await isReady();
+      console.log(answer);`;
+    await project.save('pod.mjs', opened + recipeWith('isReady') + probing);
+    const pod = project.start('pod.mjs');
+    await pod.says('granted');
+    await redis.freeze();
+    await writeFile(join(project.folder, 'frozen'), '');
+    await pod.prints(2);
+    assert.equal(pod.printed(), 'granted\nfalse\n');
+  });
+
   test('the admin page lists a holder with the documented rights, and fails in an outage', async () => {
     await using redis = await startRedis();
     const admin = await createClient({ url: redis.url }).connect();
