@@ -67,7 +67,7 @@ async function runAtOnce(scheduler: Scheduler, count: number, lead: number) {
     await askAll('schedule', { count, due } satisfies Tenants);
     if (Date.now() > due - rest) return undefined;
     await sleep(due - Date.now());
-    for (let begun = 0; begun < count && Date.now() < due + limit; ) {
+    for (let begun = 0; begun < count && Date.now() < due + limit;) {
       await sleep(250);
       begun = (await askAll<number>('count')).reduce((sum, each) => sum + each);
     }

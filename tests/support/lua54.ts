@@ -64,7 +64,7 @@ export async function startLua54(send: (words: string[]) => Promise<unknown>) {
   }
 
   async function run(request: unknown): Promise<unknown> {
-    for (let answer = request; ; ) {
+    for (let answer = request; ;) {
       lua.stdin.write(`${inLua(answer)}\n`);
       const [kind, ...values] = JSON.parse((await lines.next()).value ?? '');
       if (kind === 'reply') return values[0] ?? null;

@@ -71,7 +71,7 @@ export class Messages {
 
 /** The command may have made the pipe non-blocking. Then a full pipe takes only a part of the text, or rejects it. */
 async function writeAll(text: Buffer): Promise<void> {
-  for (let rest = text; rest.length > 0; ) {
+  for (let rest = text; rest.length > 0;) {
     try {
       const { bytesWritten } = await writeTo(stderr, rest);
       rest = rest.subarray(bytesWritten);

@@ -91,7 +91,7 @@ export function parentsFirst(processes: readonly Process[]): Process[] {
   const ordered: Process[] = [];
   for (const each of processes) {
     const ancestry: Process[] = [];
-    for (let next: Process | undefined = each; next && remaining.delete(next.pid); ) {
+    for (let next: Process | undefined = each; next && remaining.delete(next.pid);) {
       ancestry.unshift(next);
       next = remaining.get(next.parent);
     }
@@ -128,7 +128,7 @@ export function withDescendants(
   const family = new Set(all.filter(isChosen));
   const pids = new Set([...family].map(({ pid }) => pid));
   // Add children until there are no more.
-  for (let size = -1; size !== family.size; ) {
+  for (let size = -1; size !== family.size;) {
     size = family.size;
     for (const each of all) {
       if (pids.has(each.parent)) family.add(each);

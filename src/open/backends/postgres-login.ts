@@ -55,7 +55,7 @@ export class PostgresLogin {
   async logIn(newSocket: () => Socket): Promise<Client> {
     const options = this.#settings.readTls();
     const first = this.#firstChoice();
-    for (let choice = first, others = options.length - 1; ; ) {
+    for (let choice = first, others = options.length - 1; ;) {
       const ssl = options[choice] ?? false;
       const socket = newSocket();
       const isOptional = ssl && options.length > 1;

@@ -65,7 +65,7 @@ export function inspectEtcd(
       const first = Buffer.from(prefix + start);
       // No text in UTF-8 has this byte.
       const range_end = Buffer.concat([first, Buffer.of(0xff)]).toString('base64');
-      for (let key = encode(prefix + start || '\0'); key; ) {
+      for (let key = encode(prefix + start || '\0'); key;) {
         const does = [{ request_range: { key, range_end, limit: pageSize, keys_only: true } }];
         const [pairs = []] = (await transact(gateway, { does }, 'repeatable')).results;
         // The application's keys need not be UTF-8, so the next page begins behind the bytes of the last key.

@@ -98,7 +98,7 @@ export function inspectMysql(pool: OwnPool<Pick<Connection, 'query'>>, name: str
     },
     async *list(start) {
       const places = await countPlaces([beforeAll, 'f'.repeat(64)]);
-      for (let after: string | undefined = beforeAll; after !== undefined; ) {
+      for (let after: string | undefined = beforeAll; after !== undefined;) {
         const rows: Row[] = await select(`id > UNHEX(?) ORDER BY id LIMIT ${pageSize}`, [after]);
         after = rows[pageSize - 1]?.id.toString('hex');
         yield rows.flatMap((row) => {

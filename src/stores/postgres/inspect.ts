@@ -60,7 +60,7 @@ export function inspectPostgres(
       const isInUse = 'ends > statement_timestamp() OR queue IS NOT NULL';
       // $1 is the last key of the previous page, and $2 the beginning of the shown names.
       const page = `key > ${keyOf('$1')} AND starts_with(name, $2) AND (${isInUse}) ORDER BY key LIMIT ${pageSize}`;
-      for (let after: string | undefined = ''; after !== undefined; ) {
+      for (let after: string | undefined = ''; after !== undefined;) {
         const rows: Row[] = await select(page, [after, shownNameOf(prefix + start)]);
         after = rows[pageSize - 1]?.id;
         yield rows.flatMap((row) => {

@@ -115,7 +115,7 @@ export async function* pagesWithin<Page>(
   ms: number,
   pages: AsyncIterable<Page>,
 ): AsyncGenerator<Page> {
-  for (const iterator = pages[Symbol.asyncIterator](); ; ) {
+  for (const iterator = pages[Symbol.asyncIterator](); ;) {
     const { done, value } = await within(ms, 'no answer', iterator.next());
     if (done) return;
     yield value;

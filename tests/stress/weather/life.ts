@@ -170,7 +170,7 @@ class Life {
     await this.#change(spell, 'begin');
     const rounds: Promise<string[]>[] = [];
     const counts: number[] = [];
-    for (const end = performance.now() + duration; performance.now() < end; ) {
+    for (const end = performance.now() + duration; performance.now() < end;) {
       rounds.push(this.#round(spell.callers));
       // On a busy machine, a single connection may not keep up with four rounds a second.
       await Promise.all([sleep(roundPause), isSheltered(spell) && rounds.at(-1)]);

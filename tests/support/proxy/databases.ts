@@ -4,7 +4,7 @@ import type { Framing } from './counting.js';
 /** A query, a series of messages with its `Sync`, or a message of the greeting. PostgreSQL, 55.2 and 55.7. */
 export const postgres: Framing = {
   commandEnd(bytes, start) {
-    for (let at = start; at + 5 <= bytes.length; ) {
+    for (let at = start; at + 5 <= bytes.length;) {
       const isUntyped = bytes[at] === 0;
       const length = bytes.readInt32BE(isUntyped ? at : at + 1);
       const end = at + length + (isUntyped ? 0 : 1);

@@ -12,7 +12,7 @@ const [url = '', directory = '', rounds = ''] = process.argv.slice(2);
 const { store, close } = await connectStore(url);
 const counter = join(directory, 'counter');
 
-for (let round = 0; round < Number(rounds); ) {
+for (let round = 0; round < Number(rounds);) {
   await using lease = await tryAcquire(store, 'counter');
   if (!lease) {
     await delay(Math.random() * 5);

@@ -55,7 +55,7 @@ async function finish(period: number): Promise<boolean> {
   return outcome.ran || outcome.reason === 'done';
 }
 
-for (let period = 1; running; ) {
+for (let period = 1; running;) {
   // The processes that should survive leave the periods to the others. Otherwise they would always be the first.
   if (!fatal) await delay(Math.random() * 100);
   try {
