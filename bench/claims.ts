@@ -52,7 +52,7 @@ const claims: { readonly [measure: string]: Claim } = {
         return isRight(least, most);
       };
       assertAll(cells('dlock-js', 'sections by one'), /^[1-9]/);
-      // docs/scale.md says that files can be less even.
+      // The README's claim is about servers. Files can be less even.
       const servers = cells('dlock-js', 'sections by one').filter(
         ({ row }) => !row.endsWith('files'),
       );

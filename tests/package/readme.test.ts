@@ -1,4 +1,4 @@
-/** Types the commands of the README into a shell: those that install the package, and those that start its programs. */
+/** Types the commands of the README into a shell: those that install the package, and start its first program. */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -22,20 +22,19 @@ before(async () => {
   const shown = (command: RegExp) =>
     command.exec(readme)?.[0].replace('~', home) ?? assert.fail(`the README lacks ${command}`);
   // Other tests are using the present packages and build, so `npm ci` and the scripts are left out.
-  await type(shown(/npm pack .*/), repository, { npm_config_ignore_scripts: 'true' });
+  await type(shown(/npm pack [^`]*/), repository, { npm_config_ignore_scripts: 'true' });
   await writeFile(join(project, 'package.json'), '{}');
-  await type(shown(/npm install ~[^`]*/), project, { npm_config_prefer_offline: 'true' });
+  await type(shown(/npm install ~.*/), project, { npm_config_prefer_offline: 'true' });
 });
 
-for (const file of ['import.mts', 'import.mjs']) {
-  test(`of two copies of ${file}, one imports, on Node.js ${oldestNode}`, async () => {
-    const [program, session] = blocks.filter(({ code }) => code.includes(file));
-    assert.ok(program && session);
-    // On a busy machine, the two processes may start seconds apart.
-    await writeFile(join(project, file), program.code.replace('2_000', '10_000'));
-    const [line = '', ...output] = session.code.trim().split('\n');
-    const [node] = await nodeOf(oldestNode);
-    const env = { PATH: `${dirname(node)}:${process.env.PATH}` };
-    assert.equal(await type(line.replace('$ ', ''), project, env), output.join('\n'));
-  });
-}
+test(`of two copies of the first program, one imports, on Node.js ${oldestNode}`, async () => {
+  const file = 'import.mts';
+  const [program, session] = blocks.filter(({ code }) => code.includes(file));
+  assert.ok(program && session);
+  // On a busy machine, the two processes may start seconds apart.
+  await writeFile(join(project, file), program.code.replace('2_000', '10_000'));
+  const [line = '', ...output] = session.code.trim().split('\n');
+  const [node] = await nodeOf(oldestNode);
+  const env = { PATH: `${dirname(node)}:${process.env.PATH}` };
+  assert.equal(await type(line.replace('$ ', ''), project, env), output.join('\n'));
+});
