@@ -38,7 +38,6 @@ export const manual = {
     'docs/stores/files.md',
     'docs/stores/quorum.md',
     'docs/custom-store.md',
-    'docs/custom-store-features.md',
   ],
   'Your project': [
     'docs/installing.md',

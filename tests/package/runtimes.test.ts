@@ -49,10 +49,8 @@ for (const [name, find] of Object.entries(runtimes)) {
 
 /** The output of the programs of each page if no other process is running. */
 const outputs = {
-  'README.md': ['imported'],
   'docs/installing.md': ['imported'],
   'docs/once.md': ['imported'],
-  'docs/schedule.md': ['nothing is left to migrate'],
 };
 
 for (const [name, find] of Object.entries(runtimes)) {

@@ -8,8 +8,12 @@ const page = readFileSync(new URL('../../../docs/check.md', import.meta.url), 'u
 
 test('docs/check.md lists each code under its level', () => {
   const sections = page.matchAll(/^### (\w+)\n(.*?)(?=^##)/gms);
+  // In a table, only the first column has codes.
   const listed = [...sections].flatMap(([, level = '', text = '']) =>
-    [...text.matchAll(/^\| `(\S+)` \|/gm)].map(([, code]) => [code, level.toLowerCase()]),
+    [...text.replace(/(?<=^\| `\S+` \|).*/gm, '').matchAll(/`(\S+)`/g)].map(([, code]) => [
+      code,
+      level.toLowerCase(),
+    ]),
   );
   assert.deepEqual(listed.sort(), Object.entries(levels).sort());
 });
