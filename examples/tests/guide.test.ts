@@ -11,54 +11,43 @@ import { startRedis } from '../../tests/support/servers.js';
 const page = 'docs/requests.md';
 
 const [program = ''] = shown(page, 'ts');
-const [variant = ''] = shown(page, 'js');
-const programs = {
-  'await using': program,
-  locked: program.replace(/^async function charge\(.*?^\}\n/ms, variant),
-};
 
 describe(page, { concurrency: true }, () => {
-  for (const [form, code] of Object.entries(programs)) {
-    test(`with ${form}: the server answers each of the four outcomes`, async () => {
-      assert.ok(code.includes(form));
-      await using redis = await startRedis();
-      const client = await createClient({ url: redis.url }).connect();
-      using project = new Project({ DLOCK_STORE: redis.url }, 'examples');
-      const port = await onFreePort(async (free) => free);
-      // The charge of customer 7 lasts until its lease is lost.
-      const hanging = code.replace('sleep(3_000', "sleep(id === '7' ? 600_000 : 3_000");
-      // A busy machine can exceed the short timeout.
-      const patient = hanging.replace("timeout: '500ms'", "timeout: '5s'");
-      assert.notEqual(patient, hanging);
-      await project.save(
-        'server.mjs',
-        patient.replace('listen(3000', `listen(${port}, '127.0.0.1'`),
-      );
-      const server = project.start('server.mjs');
-      await server.prints(1);
-      async function charge(id = 42) {
-        const response = await fetch(`http://127.0.0.1:${port}/charge/${id}`, { method: 'POST' });
-        return { status: response.status, text: await response.text() };
-      }
+  test('the server answers each of the four outcomes', async () => {
+    await using redis = await startRedis();
+    const client = await createClient({ url: redis.url }).connect();
+    using project = new Project({ DLOCK_STORE: redis.url }, 'examples');
+    const port = await onFreePort(async (free) => free);
+    // The charge of customer 7 lasts until its lease is lost.
+    const hanging = program.replace('sleep(3_000', "sleep(id === '7' ? 600_000 : 3_000");
+    // A busy machine can exceed the short timeout.
+    const patient = hanging.replace("timeout: '500ms'", "timeout: '5s'");
+    assert.notEqual(patient, hanging);
+    await project.save('server.mjs', patient.replace('listen(3000', `listen(${port}, '127.0.0.1'`));
+    const server = project.start('server.mjs');
+    await server.prints(1);
+    async function charge(id = 42) {
+      const response = await fetch(`http://127.0.0.1:${port}/charge/${id}`, { method: 'POST' });
+      return { status: response.status, text: await response.text() };
+    }
 
-      const interrupted = charge(7);
-      const isDeleted = async () => (await client.del('dlock:customer 7')) === 1;
-      await eventually('the lock of customer 7 is deleted', isDeleted, 60_000).finally(() =>
-        client.destroy(),
-      );
+    const interrupted = charge(7);
+    const isDeleted = async () => (await client.del('dlock:customer 7')) === 1;
+    await eventually('the lock of customer 7 is deleted', isDeleted, 60_000).finally(() =>
+      client.destroy(),
+    );
 
-      const [refused, charged] = (await Promise.all([charge(), charge()])).sort(
-        (one, other) => other.status - one.status,
-      );
-      assert.deepEqual([refused.status, charged.status], [409, 200]);
-      assert.ok(shown(page, 'console')[0]?.endsWith(`\n${refused.text}${charged.text}`));
-      assert.deepEqual(await interrupted, { status: 500, text: 'the charge was interrupted\n' });
+    const [refused, charged] = (await Promise.all([charge(), charge()])).sort(
+      (one, other) => other.status - one.status,
+    );
+    assert.deepEqual([refused.status, charged.status], [409, 200]);
+    assert.ok(shown(page, 'console')[0]?.endsWith(`\n${refused.text}${charged.text}`));
+    assert.deepEqual(await interrupted, { status: 500, text: 'the charge was interrupted\n' });
 
-      await redis.kill();
-      assert.equal((await charge()).status, 503);
-      await server.ends('SIGTERM');
-    });
-  }
+    await redis.kill();
+    assert.equal((await charge()).status, 503);
+    await server.ends('SIGTERM');
+  });
 
   test('an error of the work is logged, and means 500 without a stack', async () => {
     using project = new Project({ DLOCK_STORE: 'memory:' }, 'examples');

@@ -6,8 +6,7 @@ const root = new URL('../../', import.meta.url);
 /**
  * A block of code: ` ```ts ` or ` ```ts mark `. A block without a mark is a whole program. The mark `continued` appends
  * the block to the last whole program above it. The mark `service` is for a program that runs until it is stopped. The
- * mark `variant` is for a function that replaces the one of the same name in such a program, `addition` for lines that
- * are added to such a program, and `vitest` for a test of that runner.
+ * mark `addition` is for lines that are added to such a program, and `vitest` for a test of that runner.
  */
 export interface Block {
   /** The page and line where it begins, such as `README.md:31`. */

@@ -85,7 +85,7 @@ test('every code block is of a kind that is tested, or not a program', () => {
     const isKnown = ['ts', 'js', 'cjs'].includes(language) || (others.includes(language) && !mark);
     assert.ok(isKnown, `${title}: \`\`\`${language} ${mark}`);
     assert.ok(
-      ['', 'continued', 'service', 'variant', 'addition', 'vitest'].includes(mark),
+      ['', 'continued', 'service', 'addition', 'vitest'].includes(mark),
       `${title}: ${mark}`,
     );
   }
