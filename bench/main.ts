@@ -18,7 +18,7 @@ import { startServers } from './servers.js';
 import { buildRelease, versions } from './versions.js';
 
 /** A measure that takes longer than this many minutes is ended. An earlier release takes as long again. */
-const patience = 15 * versions.length;
+const patience = 25 * versions.length;
 // This file runs as built, two levels below the package.
 const resultsFile = new URL('../../RESULTS.md', import.meta.url);
 const runFile = new URL('../run.json', import.meta.url);
