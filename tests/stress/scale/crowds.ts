@@ -1,5 +1,5 @@
 /**
- * `npm run stress crowds`: counts the requests of crowds on real servers, for docs/scale.md. Each store object stands for
+ * `npm run stress crowds`: counts the requests of crowds on real servers, for INTERNALS.md. Each store object stands for
  * a process, since it has its own queue of callers.
  */
 import { setTimeout as delay } from 'node:timers/promises';
