@@ -10,7 +10,7 @@ export interface Order {
 }
 
 export interface Report {
-  readonly what: 'locked' | 'began' | 'finished' | 'error';
+  readonly what: 'ready' | 'locked' | 'began' | 'finished' | 'error';
   readonly name: string;
   readonly error?: string;
 }
@@ -38,7 +38,8 @@ subscribe('scheduled-run', ({ name, outcome }) => {
 
 const [url, order = ''] = process.argv.slice(2);
 const { tenants, pattern, catchUp }: Order = JSON.parse(order);
-const store = await openStore(url, { ttl: '10s' });
+// While all workers start, an answer can take longer than the default timeout. It must still come within the ttl.
+const store = await openStore(url, { ttl: '10s', timeout: '1m' });
 const jobs = Array.from({ length: tenants }, (_, tenant) =>
   schedule(store, `import ${tenant}`, pattern, importTenant, {
     concurrency: { group: 'imports', limit: 5 },
@@ -54,3 +55,4 @@ process.once('SIGTERM', async () => {
   await store.close();
   process.disconnect?.();
 });
+tell({ what: 'ready', name: '' });

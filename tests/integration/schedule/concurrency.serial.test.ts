@@ -1,4 +1,7 @@
-/** An import for each tenant, and at most five at a time, in real processes on each store that can count holders. */
+/**
+ * An import for each tenant, and at most five at a time, in real processes on each store that can count holders. The
+ * file runs alone: its workers keep all cores busy when they start, and none of them may lose a lease.
+ */
 import assert from 'node:assert/strict';
 import type { ChildProcess } from 'node:child_process';
 import { describe, test } from 'node:test';
@@ -79,6 +82,7 @@ describe('a deployment and a kill lose no import that was waiting', { concurrenc
       const old = [0, 1].map(() => fleet.add(servers.url, { ...order, catchUp: '1h' }));
       await fleet.isFull();
       await eventually('all wait', () => new Set(fleet.names('locked')).size === tenants, patience);
+      await eventually('both handle SIGTERM', () => fleet.names('ready').length === 2, patience);
 
       for (const worker of old) fleet.signal(worker, 'SIGTERM');
       assert.deepEqual(await Promise.all(old.map(ended)), [0, 0]);
