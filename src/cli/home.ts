@@ -1,10 +1,11 @@
 /** The directory for locks if no store is named. */
-import { accessSync, constants, mkdirSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, statSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { shown } from '../base/errors/shown.js';
 import { UnusableStore } from '../open/client.js';
 import { listedUser } from '../open/user.js';
+import { readProcessEnv } from './process/list.js';
 
 /** The directory for locks, relative to the home directory. */
 const subdirectory = '.local/state/dlock';
@@ -16,6 +17,8 @@ const platformVariables = [
   'AWS_LAMBDA_FUNCTION_NAME',
   'K_SERVICE', // Google Cloud Run
   'CLOUD_RUN_JOB',
+  'CLOUD_RUN_WORKER_POOL',
+  'GAE_SERVICE', // Google App Engine
   'CONTAINER_APP_NAME', // Azure Container Apps
   'CONTAINER_APP_JOB_NAME',
   'WEBSITE_INSTANCE_ID', // Azure App Service
@@ -25,6 +28,9 @@ const platformVariables = [
   'RAILWAY_REPLICA_ID',
   'CF_INSTANCE_GUID', // Cloud Foundry
 ];
+
+/** Kubernetes mounts a pod's service account below this directory, unless the pod opts out. */
+const kubernetesSecrets = '/var/run/secrets/kubernetes.io';
 
 /**
  * All runs of a user must find the same directory, whether in a shell, from cron or as a service. Otherwise they
@@ -47,10 +53,22 @@ export function userDirectory(listedHome = listedUser()?.homedir): string {
 
 function refuseInReplica(directory: string): void {
   const variable = platformVariables.find((name) => process.env[name]);
-  if (!variable) return;
+  const evidence = variable ? `${variable} is set` : evidenceOutsideEnvironment();
+  if (!evidence) return;
+  const hint = variable ? '' : '. Under cron, set it in the crontab';
   throw new UnusableStore(
-    `no store is named, and a lock in this container (${variable} is set) would not exclude other replicas; set DLOCK_STORE to the URL of a server that they share, or to ${pathToFileURL(directory)} if the lock is only for this container`,
+    `no store is named, and a lock in this container (${evidence}) would not exclude other replicas; set DLOCK_STORE to the URL of a server that they share, or to ${pathToFileURL(directory)} if the lock is only for this container${hint}`,
   );
+}
+
+/**
+ * cron and sudo start their commands with a fresh environment, which lacks the platform's variables. The container's
+ * first process still has them, but only root and its own user may read its environment.
+ */
+function evidenceOutsideEnvironment(): string | undefined {
+  const variable = platformVariables.find((name) => readProcessEnv(1, name).some(Boolean));
+  if (variable) return `${variable} is set in process 1`;
+  return existsSync(kubernetesSecrets) ? `${kubernetesSecrets} exists` : undefined;
 }
 
 /** Creates the subdirectory if it does not exist. Returns why it cannot be used, or undefined if it can. */

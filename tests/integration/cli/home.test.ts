@@ -24,6 +24,11 @@ const notRoot = user === 0 ? false : 'only root can create files and processes o
 const { failed } = await execa('unshare', ['--mount', 'true'], { reject: false });
 const noMounts = failed ? 'this user cannot create mount namespaces' : false;
 
+const container = ['--map-root-user', '--pid', '--fork', '--kill-child', '--mount-proc'];
+const noContainers =
+  (await execa('unshare', [...container, 'true'], { reject: false })).failed &&
+  'this user cannot create PID namespaces';
+
 async function newHome(): Promise<string> {
   const path = fresh('home');
   await mkdir(path);
@@ -37,12 +42,48 @@ test('in a container that may have replicas, dlock needs a store, and names its 
   const command = ['job', '--', 'echo', 'ran'];
   const inPod = (variable: string, store?: string) =>
     dlock(command, { env: { [variable]: 'set', DLOCK_STORE: store } });
-  for (const variable of ['KUBERNETES_SERVICE_HOST', 'K_SERVICE', 'DYNO']) {
+  const variables = [
+    'KUBERNETES_SERVICE_HOST',
+    'K_SERVICE',
+    'CLOUD_RUN_WORKER_POOL',
+    'GAE_SERVICE',
+  ];
+  for (const variable of variables) {
     const refusal = await inPod(variable);
     assert.deepEqual([refusal.exitCode, refusal.stdout], [69, '']);
     assertLine(refusal, new RegExp(`${variable} is set.*DLOCK_STORE.* file:///\\S*dlock`));
   }
   assert.equal((await inPod('KUBERNETES_SERVICE_HOST', fileStore())).stdout, 'ran\n');
+});
+
+describe('under cron, which drops the variables of its container', { skip: noContainers }, () => {
+  /** Runs dlock with an empty environment, as the child of a process 1 that has `env`. */
+  function underCron(env: NodeJS.ProcessEnv, setUp = 'true') {
+    const cron = `mount -t tmpfs none /run && ${setUp} && env -i PATH="$PATH" "$@"; exit $?`;
+    const command = [process.execPath, cli, `cron-${process.pid}`, '--', 'echo', 'ran'];
+    return execa('unshare', [...container, 'sh', '-c', cron, 'cron', ...command], {
+      env,
+      reject: false,
+      stripFinalNewline: false,
+    });
+  }
+
+  test('dlock finds the platform in the environment of process 1', async () => {
+    const refusal = await underCron({ DYNO: 'web.1', DLOCK_STORE: fileStore() });
+    assert.deepEqual([refusal.exitCode, refusal.stdout], [69, '']);
+    assertLine(refusal, /DYNO is set in process 1.*DLOCK_STORE.*in the crontab/);
+  });
+
+  test("dlock recognises Kubernetes by the pod's service account", async () => {
+    const refusal = await underCron({}, 'mkdir -p /run/secrets/kubernetes.io');
+    assert.deepEqual([refusal.exitCode, refusal.stdout], [69, '']);
+    assertLine(refusal, /kubernetes\.io exists.*DLOCK_STORE.*in the crontab/);
+  });
+
+  test('in any other container, the command runs', async () => {
+    const outcome = await underCron({ DYNO: '' });
+    assert.deepEqual([outcome.exitCode, outcome.stdout], [0, 'ran\n'], outcome.stderr);
+  });
 });
 
 describe('the home directory from the list of users', () => {
