@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { type Moment, now } from '../../base/time/clock.js';
 import type { Settings } from '../arguments.js';
 import { type ExitStatus, exitCodes } from '../exit-status.js';
-import { groupOf, startOf, uptime } from './list.js';
+import { groupOf, ignores, startOf, uptime } from './list.js';
 import { markVariable, ProcessTree } from './tree.js';
 
 /** The command could not be started. */
@@ -64,6 +64,11 @@ export class Command {
   hasLeftGroup(): boolean {
     const group = this.pid === undefined ? undefined : groupOf(this.pid);
     return group !== undefined && group !== groupOf(process.pid);
+  }
+
+  /** Whether the command is still running, and ignores the signal, as a script does after `trap "" TERM`. */
+  ignores(signal: NodeJS.Signals): boolean {
+    return this.pid !== undefined && this.#isRunning() && ignores(this.pid, signal);
   }
 
   /** Sends a signal to the command, but not to the processes that it started. */

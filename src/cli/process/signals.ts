@@ -34,7 +34,10 @@ const isProfiled = /--(cpu-)?prof\b/.test(
   [...process.execArgv, process.env.NODE_OPTIONS].join(' '),
 );
 
-const isStop = (signal: NodeJS.Signals) => signal === 'SIGTERM' || signal === 'SIGINT';
+/** Whether a signal tells a program to end, as in a shutdown or by Ctrl-C. */
+export function isStop(signal: NodeJS.Signals): boolean {
+  return signal === 'SIGTERM' || signal === 'SIGINT';
+}
 
 /** A signal came before the command was started. */
 export class Interrupted extends Error {

@@ -7,6 +7,7 @@ import { type ExitStatus, exitCodes } from '../exit-status.js';
 import { durationOf } from '../output/duration.js';
 import type { Reporter } from '../output/reporter.js';
 import { Command } from './command.js';
+import { watchForEarlyExit } from './early-exit.js';
 import { GroupSignalProbe, groupDelay } from './group-signal.js';
 import { guard, type StopReason } from './guard.js';
 import type { Signals } from './signals.js';
@@ -45,6 +46,7 @@ export async function supervise(
     }
     const command = new Command(settings, fence, mark);
     const routeOf = forwardSignals(signals, command, probe, reporter);
+    const statusOfExit = watchForEarlyExit(command, settings, signals, reporter);
     const sentAt = new Map<NodeJS.Signals, Moment>();
     signals.on('signal', (signal) => {
       sentAt.set(signal, now() - groupDelay);
@@ -70,7 +72,7 @@ export async function supervise(
     }
     const { status } = first;
     reporter.tell('detail', `the command ended with ${status}`);
-    if (typeof status === 'number') return status;
+    if (typeof status === 'number') return await statusOfExit(status);
     // The command may have got the signal before dlock.
     await pause(groupDelay);
     // A shell dies of a signal, and does not pass it on. Its child would go on working without the lock.

@@ -10,6 +10,7 @@ import { type ExecaError, execa } from 'execa';
 import { eventually } from '../../../src/testing/fixture.js';
 import {
   alive,
+  assertLine,
   blockingScript,
   cli,
   dlock,
@@ -19,6 +20,7 @@ import {
   listenTo,
   needsLinux,
   running,
+  statusOf,
   stubbornScript,
 } from '../../support/command.js';
 import { listenOnFreePort } from '../../support/servers/ports.js';
@@ -221,4 +223,57 @@ describe('signals to dlock alone', { concurrency: 3, skip: needsLinux }, () => {
     assert.equal(outcome.exitCode, 0, String(outcome.stderr));
     assert.doesNotMatch(String(outcome.stderr), /SIGPROF/);
   });
+});
+
+describe('a command that exits with 0 after a signal', { concurrency: 3, skip: needsLinux }, () => {
+  const once = ['--once', '2026-11-24', 'import'];
+  const runsAgain = async (store: string) =>
+    (await dlock([...once, '--', 'echo', 'again'], { store })).stdout === 'again\n';
+
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+    test(`${signal}: the period is not done, and dlock ends by that signal`, async () => {
+      const store = fileStore();
+      const script = `trap "exit 0" TERM INT; ${blockingScript().script}`;
+      const { started } = await running(once, script, { store });
+      started.kill(signal);
+      const outcome = await started;
+      assert.equal(outcome.signal, signal);
+      assertLine(outcome, new RegExp(`exited with 0 after ${signal}.*not done.*trap ""`));
+      assert.equal((await statusOf(['import'], { store })).job, null);
+      assert.ok(await runsAgain(store));
+    });
+  }
+
+  test('the period is not done if the signal went to the whole group', async () => {
+    const store = fileStore();
+    const command = ['sh', '-c', 'trap "exit 0" TERM; kill 0'];
+    const how = { env: { DLOCK_STORE: store }, detached: true, reject: false };
+    const outcome = await execa(process.execPath, [cli, ...once, '--', ...command], how);
+    assert.equal(outcome.signal, 'SIGTERM');
+    assert.ok(await runsAgain(store));
+  });
+
+  for (const [title, trap, signal, options] of [
+    ['it ignores the signal', 'trap "" TERM', 'SIGTERM', once],
+    ['the signal does not tell it to stop', 'trap : USR2', 'SIGUSR2', once],
+    ['it has no period', 'trap : TERM', 'SIGTERM', ['import']],
+  ] as const) {
+    test(`it has succeeded if ${title}`, async () => {
+      const store = fileStore();
+      const { script, finish } = blockingScript();
+      const started = dlock(
+        ['-v', ...options, '--', 'sh', '-c', `${trap}; echo up >&2; ${script}`],
+        {
+          store,
+        },
+      );
+      const said = listenTo(started);
+      await said('up\n');
+      started.kill(signal);
+      await said(`passing ${signal} on`);
+      await finish();
+      assert.equal((await started).exitCode, 0);
+      assert.equal(await runsAgain(store), options !== once);
+    });
+  }
 });
