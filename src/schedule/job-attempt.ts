@@ -14,6 +14,7 @@ import { heldTooLong } from '../lease/losses.js';
 import { dropListeners } from '../lease/signals.js';
 import { jobNamed, type Plan } from './plan.js';
 import { addToHistory, type RunRecords } from './records.js';
+import { reportError } from './report.js';
 
 export type Result =
   | { readonly outcome: 'ran'; readonly value: unknown }
@@ -85,14 +86,13 @@ export async function runAttempt(
   const { stopping, aborting } = plan.shutdown;
   const { time, period } = records.slot;
   const progress = { isCounted: false, hasSucceeded: false, recordsItself: false };
-  // The caller of `job.run` gets each error itself, and is not kept waiting while a write is repeated.
-  const repeatUnder = report && lease;
   let failure: Promise<Failure> | undefined;
   const fail = (error: unknown) => {
     if (failure) return failure;
     const ending = failureOf(error, plan, lease);
     report?.(ending, progress.recordsItself);
-    failure = recordFailure(plan, records, repeatUnder, attempt, ending);
+    // The caller of `job.run` gets the error itself, and is not kept waiting while its record is retried.
+    failure = recordFailure(plan, records, report && lease, attempt, ending);
     return failure;
   };
   const runBody = async (run: Run) => {
@@ -107,13 +107,16 @@ export async function runAttempt(
     const value = await withinMaxHold(plan, body).finally(endWatch);
     if (progress.recordsItself) return value;
     checkResult(plan.name, value);
-    // A body that has read its signal may have returned early because of it.
-    if (lease.isWatched || !lease.held) lease.signal.throwIfAborted();
+    const loss = lease.unnoticedLoss;
+    // A body that was told to stop may have returned early.
+    if (!loss && (lease.isWatched || !lease.held)) lease.signal.throwIfAborted();
+    // The run is finished, but another server may have worked on it at the same time.
+    if (loss && report) void reportError(plan, loss, period);
     progress.hasSucceeded = true;
     return value;
   };
   const work = async (_: unknown, run: Run) => {
-    await records.write(attempt, 'began', repeatUnder);
+    await records.write(attempt, 'began', lease);
     progress.isCounted = true;
     return runBody(run).catch(async (error: unknown) => {
       // Record the failure before the lock is released, so that the next holder finds it.

@@ -41,14 +41,14 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'an attempt is not counted',
     file: 'schedule/job-attempt.ts',
-    text: "await records.write(attempt, 'began', repeatUnder);",
+    text: "await records.write(attempt, 'began', lease);",
     replacement: '',
   },
   {
     name: 'an attempt begins before the store has counted it',
     file: 'schedule/job-attempt.ts',
-    text: "await records.write(attempt, 'began', repeatUnder);",
-    replacement: "void records.write(attempt, 'began', repeatUnder).catch(() => {});",
+    text: "await records.write(attempt, 'began', lease);",
+    replacement: "void records.write(attempt, 'began', lease).catch(() => {});",
   },
   {
     name: 'a run begins once too often',
@@ -65,7 +65,7 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'a body that has returned because of a stop counts as done',
     file: 'schedule/job-attempt.ts',
-    text: 'if (lease.isWatched || !lease.held) lease.signal.throwIfAborted();',
+    text: 'if (!loss && (lease.isWatched || !lease.held)) lease.signal.throwIfAborted();',
     replacement: '',
   },
   {

@@ -97,9 +97,10 @@ describe('a process that runs a period', () => {
     assert.deepEqual(await clock.passing(next), ran(1));
   });
 
-  test('leaves it to others if it loses its lease, and its caller gets an error', async () => {
+  test('leaves it to others if it learns that its lease is lost, and its caller gets an error', async () => {
     const lost = once(store, 'import', period, async (lease) => {
       await other.release('import', lease.token);
+      await lease.extend().catch(() => {});
     });
     await assert.rejects(clock.passing(lost), LeaseLostError);
     await clock.eventually('another runs it', async () => {

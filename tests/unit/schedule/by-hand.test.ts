@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/time/clock.js';
 import { acquire } from '../../../src/index.js';
+import { cut } from '../../support/scripted-store.js';
 import {
   attempts,
   clock,
@@ -106,4 +107,18 @@ test('run(time) refuses a time at which the job is not due, before any request',
     await assert.rejects(job.run(time as never), /must be a Date, or a period such as/);
   }
   assert.equal(shared.requests, 0);
+});
+
+test('run(time) retries the record of its attempt, so that a lost reply does not use it up', async () => {
+  const near = connect();
+  let lostReplies = 2;
+  const acquire: typeof near.acquire = async (name, ...rest) => {
+    const answer = await near.acquire(name, ...rest);
+    if (name.includes('"began"') && lostReplies-- > 0) throw cut;
+    return answer;
+  };
+  const job = server(() => {}, { store: { ...near, acquire }, attempts: 1 });
+  assert.equal((await clock.passing(job.run(period))).ran, true);
+  await until(minute);
+  assert.deepEqual([attempts, outcomes, errors], [[1], ['done'], []]);
 });

@@ -94,6 +94,32 @@ for (const [title, ms, pattern, count] of [
   });
 }
 
+for (const [title, outage] of [
+  ['before it ends', 45_000],
+  ['after it has ended', 5 * minute],
+] as const) {
+  test(`a body that never learns of its lost lease is recorded if the store is back ${title}`, async () => {
+    server(() => pause(2 * minute));
+    await until(10_000);
+    shared.isDown = true;
+    await until(10_000 + outage);
+    shared.isDown = false;
+    await until(hour - 1);
+    assert.deepEqual([times(), outcomes], [['05:00:00'], ['ran']]);
+    assert.match(`${errors[0]}`, /^LeaseLostError: The lease on lock "import".* is lost/);
+  });
+}
+
+test('a body that has read its fence is repeated after its lease was lost', async () => {
+  server(({ fence }) => pause(2 * minute).then(() => fence));
+  await until(10_000);
+  shared.isDown = true;
+  await until(55_000);
+  shared.isDown = false;
+  await until(hour - 1);
+  assert.deepEqual(outcomes, ['lost', 'ran']);
+});
+
 test('a first attempt that is answered late gets the pause, too', async () => {
   const store = connect();
   server(undefined, {

@@ -4,14 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { warn } from '../../../../src/base/errors/warnings.js';
 import { pause } from '../../../../src/base/time/clock.js';
-import {
-  acquire,
-  LeaseLostError,
-  type LockStore,
-  lead,
-  locked,
-  once,
-} from '../../../../src/index.js';
+import { acquire, LeaseLostError, type LockStore, lead, locked } from '../../../../src/index.js';
 import { schedule } from '../../../../src/schedule/index.js';
 import { MemoryStore } from '../../../../src/stores/memory/index.js';
 import { useFakeClock } from '../../../support/fake-clock.js';
@@ -69,11 +62,6 @@ const cases: [code: string, after: string, (t: TestContext) => Promise<unknown>]
   ],
   ['DLOCK_RELEASE_IN_DOUBT', 'a scheduled run', (t) => runJob(t, failingTo('release'))],
   ['DLOCK_RELEASE_IN_DOUBT', 'locked', () => locked(failingTo('release'), 'x', nothing)],
-  [
-    'DLOCK_RECORD_IN_DOUBT',
-    'once',
-    () => once(failingTo('extend'), 'x', 'p', (_, run) => run.recordIn(async () => [])),
-  ],
   [
     'DLOCK_CANNOT_LEAD',
     'failed attempts',
