@@ -1,10 +1,23 @@
 /** Ends a job in two steps: first it starts nothing new, and then it aborts the body that is running. */
+import { internalsOf } from '../base/internals.js';
 import { Alarm } from '../base/time/alarm.js';
+import type { LockStore } from '../store.js';
+
+/**
+ * How long a running body may go on after a stop without `wait`. Without a grace period, work that is about to finish
+ * would be repeated. With a long one, the platform would kill the process first: Docker does so after ten seconds.
+ */
+export const defaultGraceMs = 5_000;
 
 export class Shutdown {
+  readonly #store: LockStore;
   readonly #stopping = new AbortController();
   readonly #aborting = new AbortController();
   readonly #tasks = new Set<Promise<unknown>>();
+
+  constructor(store: LockStore) {
+    this.#store = store;
+  }
 
   /** Aborts when the job must start nothing new. */
   get stopping(): AbortSignal {
@@ -43,6 +56,7 @@ export class Shutdown {
 
   /** Resolves when all tasks have ended. A body that is running has `wait` milliseconds before its signal aborts. */
   async stop(wait: number, reason?: unknown): Promise<void> {
+    const allowClose = internalsOf(this.#store).delayClose?.();
     this.#stopping.abort(reason);
     const abort = () => this.#aborting.abort(this.stopping.reason);
     const deadline = new Alarm(abort, 'awaited');
@@ -50,5 +64,6 @@ export class Shutdown {
     else abort();
     while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);
     deadline.cancel();
+    allowClose?.();
   }
 }

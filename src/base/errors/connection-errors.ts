@@ -12,10 +12,14 @@ const refusals = [
   /Access denied|Unknown database/, // MySQL
 ];
 
+export function saysLoginRefused(reason: string): boolean {
+  return refusals.some((words) => words.test(reason));
+}
+
 /** Moves a refused login to the front of a reason, which would otherwise read as if the server were down. */
 export function refusedLoginFirst(reason: string): string {
   const [symptom = '', last = ''] = reason.split(`; ${lastConnectionError}`, 2);
   // A quorum lists the reasons of its members in brackets.
-  const isRefused = !symptom.includes('(') && refusals.some((words) => words.test(last));
+  const isRefused = !symptom.includes('(') && saysLoginRefused(last);
   return isRefused ? `${last} (${symptom})` : reason;
 }

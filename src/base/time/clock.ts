@@ -56,6 +56,11 @@ export function useClock(replacement: Clock = systemClock): void {
   ahead = Infinity;
 }
 
+/** Whether a test controls the time, so that a timer fires only if the test advances it. */
+export function isClockFake(): boolean {
+  return clock !== systemClock;
+}
+
 /** Whether a test runner has faked the global timers, while Dlock still uses the real ones. */
 export function ignoresFakeTimers(): boolean {
   const current = globalThis.setTimeout;

@@ -25,6 +25,12 @@ export function internalsOfQuorum(members: readonly LockStore[]): StoreInternals
         return smallest('severalLocks');
       },
     },
+    delayClose() {
+      const ends = members.map((member) => internalsOf(member).delayClose?.());
+      return () => {
+        for (const end of ends) end?.();
+      };
+    },
     server: (): ServerAccess => ({ kind: 'quorum', members }),
   };
 }

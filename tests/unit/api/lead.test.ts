@@ -3,10 +3,13 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { beforeEach, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { acquire } from '../../../src/api/acquire.js';
 import { lead } from '../../../src/api/lead.js';
 import { LeaseLostError, StoreError } from '../../../src/base/errors/errors.js';
+import { refusedSetUp } from '../../../src/base/errors/set-up.js';
 import type { Lease } from '../../../src/lease/lease.js';
 import type { LeadOptions } from '../../../src/lease/options.js';
+import { openStore } from '../../../src/open/index.js';
 import type { Attempt } from '../../../src/store.js';
 import { useFakeClock } from '../../support/fake-clock.js';
 import { cut, deferred, ScriptedStore } from '../../support/scripted-store.js';
@@ -485,3 +488,38 @@ describe('invalid arguments are rejected before any request', () => {
     assert.equal(store.requests.length, 0);
   });
 });
+
+for (const [title, refusal] of [
+  ['its set-up', refusedSetUp('eviction', new Error('the server evicts keys'))],
+  ['the login', new Error('WRONGPASS invalid username-password pair')],
+] as const) {
+  test(`if the store refuses ${title}, lead and waitForStore warn at once, and keep trying`, async () => {
+    store.answers.acquire = [() => Promise.reject(refusal)];
+    const leader = startLeading();
+    const waiting = acquire(store, 'other', { wait: Infinity, waitForStore: true });
+    await clock.advance(0);
+    const codes = () => warnings.map(({ code }) => code).sort();
+    assert.deepEqual(codes(), ['DLOCK_CANNOT_LEAD', 'DLOCK_WAITING_FOR_STORE']);
+    for (const { message } of warnings) assert.ok(message.endsWith(refusal.message));
+    await clock.advance(50_000);
+    assert.equal(warnings.length, 2);
+    store.answers.acquire = [granted];
+    await clock.advance(20_000);
+    (await leader.current()).resign('done');
+    assert.equal(await leader.outcome, 'done');
+    await (await waiting).release();
+  });
+}
+
+for (const role of ['leader', 'standby']) {
+  test(`a ${role} whose store is closed rejects`, async () => {
+    const opened = await openStore('memory:');
+    if (role === 'standby') await opened.acquire('consumer', 'another', 3_600_000);
+    const leading = lead(opened, 'consumer', ({ signal }) => once(signal, 'abort'));
+    const rejected = assert.rejects(leading, /^StoreError: .*the store has been closed$/);
+    await clock.advance(1_000);
+    const start = clock.monotonic();
+    await clock.passing(Promise.all([opened.close(), rejected]));
+    assert.ok(clock.monotonic() - start <= (role === 'leader' ? 30_000 : 10_000));
+  });
+}

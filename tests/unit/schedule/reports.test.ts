@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import { periodLock } from '../../../src/base/arguments/names.js';
 import { pause } from '../../../src/base/time/clock.js';
 import type { LockStore } from '../../../src/index.js';
-import { openStore } from '../../../src/open/index.js';
 import { historyLife, lastRecord } from '../../../src/schedule/format.js';
 import { cut } from '../../support/scripted-store.js';
 import {
@@ -12,7 +11,6 @@ import {
   clock,
   connect,
   dyingServer,
-  elapsed,
   errors,
   events,
   failing,
@@ -262,15 +260,4 @@ test('the expiry of two records tells when the job last succeeded and last faile
     [await ageOf('success'), await ageOf('failure')],
     [1.5 * hour - 1_000, hour / 2],
   );
-});
-
-test('a run that ends after its store was closed is reported as not recorded, and stop does not wait', async () => {
-  const store = await openStore('memory:');
-  const job = server(working(1_000), { store });
-  await until(500);
-  await clock.passing(store.close());
-  await clock.passing(job.stop({ wait: '25s' }));
-  assert.ok(elapsed() < 5_000, `stopped after ${elapsed()} ms`);
-  assert.deepEqual(outcomes, ['ran']);
-  assert.match(errors.join(), /could not be recorded.*the store has been closed$/);
 });

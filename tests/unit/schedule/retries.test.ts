@@ -127,7 +127,7 @@ test('a request that hangs during the pause does not delay the retry', async () 
 test('without `attempts`, a job that stops each of its processes is given up after 20 attempts', async () => {
   for (let round = 1; round <= 21; round++) {
     const job = server(({ signal }) => {
-      void job.stop();
+      void job.stop({ wait: 0 });
       signal.throwIfAborted();
     });
     await until(round * 2 * minute);
