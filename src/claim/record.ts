@@ -22,10 +22,11 @@ export class StoreRecord implements Requester {
     this.timeout = timeout;
   }
 
-  write(): Promise<Attempt> {
+  async write(signal?: AbortSignal): Promise<Attempt> {
+    signal?.throwIfAborted();
     const { session, name, token, ttl } = this;
     const send = async () => checkedAttempt(await session.store.acquire(name, token, ttl));
-    return request(this, 'acquire', send, { mostSends: 2 });
+    return request(this, 'acquire', send, { mostSends: 2, signal });
   }
 
   /**

@@ -3,10 +3,12 @@
  */
 import { clock } from '../base/time/clock.js';
 import { type AuditTerms, audit } from './audit.js';
+import { throughBacklog } from './backlog.js';
 import { DueRun } from './due-run.js';
 import { recordQueued } from './group.js';
 import type { Plan } from './plan.js';
-import { hasSucceeded, shortestRetain } from './records.js';
+import { shortestRetain } from './records.js';
+import { Registration } from './registration.js';
 import { handOn, handOnFailure, isHandedOn, takeBack } from './reload.js';
 import { tolerance } from './witness.js';
 
@@ -15,6 +17,8 @@ export class Agenda {
   next: number;
   /** Called when an audit finds that this server is to stand by for the latest run. */
   onResume = () => {};
+  /** Undefined until the audits of the start have begun. */
+  registration: Registration | undefined;
   readonly #plan: Plan;
   readonly #audited = new Set<DueRun>();
   #latest: DueRun | undefined;
@@ -61,22 +65,34 @@ export class Agenda {
   }
 
   /**
-   * At the start, audits the last two runs: the earlier one may have overrun, so that no server was left to notice. Of
-   * the runs that never began, only the last one that this server does not catch up is reported. It stands for all
-   * before it.
+   * At the start, registers the job, and audits the last two runs: the earlier one may have overrun, so that no server was
+   * left to notice. Of the runs that never began, only the last one that this server does not catch up is reported. It
+   * stands for all before it.
    */
-  auditEarlierRuns(latest: DueRun): void {
+  async auditEarlierRuns(latest: DueRun): Promise<void> {
     const plan = this.#plan;
     if (plan.catchUp === 0) return;
-    // The first success may also have been that of the latest run, or of one after it.
+    const registration = new Registration(plan, latest.records);
+    this.registration = registration;
+    const wasDue = latest.part === 'due';
+    const earlier = runPreceding(plan, latest);
+    // Performance: with thousands of new jobs, each request counts. If this fails, the audits ask again.
+    const isEarlierOfInterest = await throughBacklog(
+      plan,
+      async () => (await registration.existed()) || earlier?.records.isStarted(),
+    ).catch(() => true);
+    // The job may be known only by its first success, and that may have been the latest run, or one after it.
     const isExpected = async () =>
-      (await hasSucceeded(plan)) && latest.isLatest && !(await latest.records.isDone());
-    const isCaughtUp = latest.part === 'due';
-    const time = plan.timetable.latest(latest.slot.time - 1);
-    const earlier = time === -Infinity ? undefined : new DueRun(plan, time, 'late');
-    earlier?.supersede();
-    if (earlier?.records.areKept) this.audit(earlier, isCaughtUp ? { isExpected } : {});
-    if (!isCaughtUp && latest.records.areKept) this.audit(latest, { isExpected });
+      (await registration.existed()) && latest.isLatest && !(await latest.records.isDone());
+    if (earlier && isEarlierOfInterest) {
+      const isCaughtUp = wasDue || latest.mayCatchUp(plan.terms.ttl);
+      const isEarlierExpected = async () =>
+        (await isExpected()) && !(await earlier.records.predatesJob());
+      this.audit(earlier, isCaughtUp ? { isExpected: isEarlierExpected } : {});
+    }
+    // A server whose clock is a little behind may just be beginning the run, and a catch-up would cost it a pause.
+    const delay = Math.max(0, latest.slot.time + tolerance - clock.wall());
+    if (!wasDue && latest.records.areKept) this.audit(latest, { isExpected, delay });
   }
 
   /**
@@ -124,4 +140,13 @@ function runBefore(plan: Plan, start: number): DueRun | undefined {
   if (isHandedOn(plan, time)) return new DueRun(plan, time, 'due');
   if (catchUp === 0 || time === -Infinity) return undefined;
   return new DueRun(plan, time, start - time <= (catchUp ?? -1) ? 'due' : 'late');
+}
+
+/** The run before `run`, unless the store has forgotten it. */
+function runPreceding(plan: Plan, run: DueRun): DueRun | undefined {
+  const time = plan.timetable.latest(run.slot.time - 1);
+  if (time === -Infinity) return undefined;
+  const earlier = new DueRun(plan, time, 'late');
+  earlier.supersede();
+  return earlier.records.areKept ? earlier : undefined;
 }

@@ -4,7 +4,7 @@ import { requirements } from '../base/arguments/arguments.js';
 import { forCaller } from '../base/errors/caller-stacks.js';
 import { clock } from '../base/time/clock.js';
 import { enterGroup } from './group.js';
-import { lockJob, type Result, runAttempt } from './job-attempt.js';
+import { type JobLock, lockJob, type Result, runAttempt } from './job-attempt.js';
 import { jobNamed, type Plan } from './plan.js';
 import { addToHistory, RunRecords } from './records.js';
 import { type Slot, slotAt } from './timetable.js';
@@ -27,7 +27,7 @@ export async function runByHand(
 
 /** Rejects only if the body has not started. */
 async function attemptByHand(plan: Plan, records: RunRecords): Promise<Result> {
-  const lock = await lockJob(plan, 0);
+  const lock = (await lockJob(plan, 0)) ?? (await lockAfterPreemption(plan));
   if (!lock) return { outcome: 'held' };
   plan.heldByHandUntil = Infinity;
   try {
@@ -42,6 +42,16 @@ async function attemptByHand(plan: Plan, records: RunRecords): Promise<Result> {
     plan.heldByHandUntil = clock.wall();
     await lock.release();
   }
+}
+
+/**
+ * An operator's script schedules the job only to call `job.run`, often just after a run was missed. Its own catch-up must
+ * not make that call say `held`.
+ */
+async function lockAfterPreemption(plan: Plan): Promise<JobLock | undefined> {
+  if (!plan.preemptCatchUp) return undefined;
+  await plan.preemptCatchUp();
+  return lockJob(plan, 0);
 }
 
 let lastExtra = -Infinity;

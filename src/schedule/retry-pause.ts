@@ -14,7 +14,7 @@ import { clock } from '../base/time/clock.js';
 import { sleepUnlessAborted } from '../base/time/sleep.js';
 import { throughBacklog } from './backlog.js';
 import { type Plan, standbyInterval } from './plan.js';
-import { ageOfLastFailure, type RunRecords } from './records.js';
+import { ageOfLast, type RunRecords } from './records.js';
 import { failureHandedOn, type KnownFailure } from './reload.js';
 import { tolerance } from './witness.js';
 
@@ -122,7 +122,7 @@ export class RetryPause {
    * and early if the record of this failure was written late or not at all.
    */
   async #ageInStore(): Promise<number> {
-    const age = await ageOfLastFailure(this.#plan).catch(() => Infinity);
+    const age = await ageOfLast(this.#plan, 'failure').catch(() => Infinity);
     // The margins allow for a store that rounds, and for a clock that is behind.
     const oldest = this.failure
       ? clock.monotonic() - this.failure.at - tolerance

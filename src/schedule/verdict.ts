@@ -7,7 +7,7 @@ import type { Attempts } from './format.js';
  * - `due`: the job was scheduled here when the run became due, or `catchUp` covers the run
  * - `tried`: it came later, but has since made an attempt. Right after its attempt, a `due` server counts as `tried` too
  * - `late`: it came later, or its `wait` has ended while another server held the lock
- * - `expecting`: it came later, and knows that the job had succeeded before this run
+ * - `expecting`: it came later, and knows that the job existed when the run was due
  */
 export type Part = 'due' | 'tried' | 'late' | 'expecting';
 
@@ -18,8 +18,8 @@ export interface Situation {
   readonly isOver: boolean;
   /** Whether the job was scheduled here at most a ttl after the run's time had run out. */
   readonly cameInTime: boolean;
-  /** Whether the job has `concurrency`, and the run has become due on some server. */
-  readonly isQueued: boolean;
+  /** Whether even a server that came later is to begin the run: it waits for its group, or is to be caught up. */
+  readonly isPending: boolean;
 }
 
 /** The options of the job. */
@@ -46,7 +46,7 @@ const mostAttempts = 20;
 const longestPause = 3_600_000;
 
 export function decide(
-  { attempts: { count, unended, last }, part, isOver, cameInTime, isQueued }: Situation,
+  { attempts: { count, unended, last }, part, isOver, cameInTime, isPending }: Situation,
   { attempts: limit, retryDelay }: Retries,
 ): Verdict {
   const isExhausted =
@@ -56,7 +56,7 @@ export function decide(
   if (last === 'failed' && cameLater(part) && (isExhausted || (isOver && !cameInTime)))
     return { do: 'leave' };
   if (isExhausted) return { do: 'give up' };
-  if (count === 0 && cameLater(part) && !isQueued)
+  if (count === 0 && cameLater(part) && !isPending)
     return { do: part === 'expecting' ? 'report' : 'leave' };
   if (isOver) return { do: 'report' };
   return { do: 'begin', pause: last === 'failed' ? pauseAfter(count, retryDelay) : 0 };

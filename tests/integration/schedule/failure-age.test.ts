@@ -5,7 +5,7 @@ import { openStore } from 'dlock-js/open';
 import { doneToken } from '../../../src/base/token-format.js';
 import { historyLife, lastRecord } from '../../../src/schedule/format.js';
 import { readPlan } from '../../../src/schedule/plan.js';
-import { ageOfLastFailure } from '../../../src/schedule/records.js';
+import { ageOfLast } from '../../../src/schedule/records.js';
 import { withoutMongodb } from '../../support/servers/mongodb.js';
 import { type Backend, findSdkFromSources, starts } from '../open/backends.js';
 
@@ -31,7 +31,7 @@ for (const kind of [
     await store.acquire(lastRecord('import', 'failure'), doneToken, historyLife(store) - 600_000);
     for (const read of ['first', 'second'])
       assert.equal(
-        Math.round((await ageOfLastFailure(plan)) / 60_000),
+        Math.round((await ageOfLast(plan, 'failure')) / 60_000),
         tells ? 10 : Infinity,
         read,
       );

@@ -96,21 +96,6 @@ test('a server whose `wait` has ended still reports that the runner has died', a
   assert.deepEqual(events, ['05:00 held', '05:00 missed']);
 });
 
-for (const [title, pattern, expected] of [
-  ['reports the latest run if it never began', '@hourly', ['05:00 ran', '08:00 missed']],
-  ['with a new pattern reports nothing', '1 * * * *', ['05:00 ran']],
-] as const) {
-  test(`after a job has succeeded, a process that starts ${title}`, async () => {
-    const old = server();
-    await until(minute);
-    await old.stop();
-    clock.block(3.1 * hour);
-    server(undefined, { pattern });
-    await clock.advance(2 * minute);
-    assert.deepEqual([events, errors.length], [expected, expected.length - 1]);
-  });
-}
-
 test('a process that starts does not report a run that another server is about to begin', async () => {
   server();
   await until(hour - 1);
@@ -119,7 +104,7 @@ test('a process that starts does not report a run that another server is about t
   shared.isDown = false;
   server();
   await until(hour + 3 * minute);
-  assert.deepEqual([events, errors], [['05:00 ran', '06:00 ran'], []]);
+  assert.deepEqual([events, errors], [['05:00 ran', '06:00 ran', '06:00 done'], []]);
 });
 
 test('with catchUp, one report stands for the runs before the latest', async () => {

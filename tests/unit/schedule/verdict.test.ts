@@ -14,7 +14,7 @@ interface Facts {
   readonly isOver: boolean;
   readonly cameInTime: boolean;
   readonly cameLater: boolean;
-  readonly isQueued: boolean;
+  readonly isPending: boolean;
   readonly part: Part;
 }
 
@@ -28,11 +28,10 @@ const rows: Record<string, (facts: Facts) => boolean> = {
   'The last attempt failed, this server came later, and the time had run out more than a ttl before it came.':
     (run) => run.hasFailed && run.cameLater && run.isOver && !run.cameInTime,
   'No attempt is left.': (run) => run.isExhausted,
-  'It never began and is not queued, this server came later, and the job had succeeded before.': (
-    run,
-  ) => run.count === 0 && !run.isQueued && run.part === 'expecting',
-  'It never began and is not queued, and this server came later.': (run) =>
-    run.count === 0 && !run.isQueued && run.cameLater,
+  'It never began and is not pending, this server came later, and the job existed at the due time.':
+    (run) => run.count === 0 && !run.isPending && run.part === 'expecting',
+  'It never began and is not pending, and this server came later.': (run) =>
+    run.count === 0 && !run.isPending && run.cameLater,
   'No time is left.': (run) => run.isOver,
   'The last attempt failed.': (run) => run.hasFailed,
   'It never began, or the last attempt was stopped or interrupted.': (run) => !run.hasFailed,
@@ -74,8 +73,8 @@ function* combinations() {
       for (const part of ['due', 'tried', 'late', 'expecting'] as const)
         for (const isOver of [false, true])
           for (const cameInTime of [false, true])
-            for (const isQueued of [false, true])
-              yield { attempts, limit, part, isOver, cameInTime, isQueued };
+            for (const isPending of [false, true])
+              yield { attempts, limit, part, isOver, cameInTime, isPending };
 }
 
 test('each verdict is that of the first matching row in the manual, and each row is needed', () => {
@@ -85,7 +84,7 @@ test('each verdict is that of the first matching row in the manual, and each row
     Object.keys(rows),
   );
   const unused = new Set(table);
-  for (const { attempts, limit, part, isOver, cameInTime, isQueued } of combinations()) {
+  for (const { attempts, limit, part, isOver, cameInTime, isPending } of combinations()) {
     const facts: Facts = {
       count: attempts.count,
       hasFailed: attempts.last === 'failed',
@@ -96,14 +95,14 @@ test('each verdict is that of the first matching row in the manual, and each row
           : attempts.count >= limit,
       isOver,
       cameInTime,
-      isQueued,
+      isPending,
       cameLater: ['late', 'expecting'].includes(part),
       part,
     };
     const row = table.find(({ run }) => rows[run]?.(facts)) ?? assert.fail('no row matches');
     unused.delete(row);
     const verdict = decide(
-      { attempts, part, isOver, cameInTime, isQueued },
+      { attempts, part, isOver, cameInTime, isPending },
       { attempts: limit, retryDelay },
     );
     assert.deepEqual(verdict, verdicts[row.server]?.(facts), JSON.stringify(facts));
@@ -115,7 +114,7 @@ test('the pause grows up to an hour, and a longer retryDelay is kept', () => {
   const pauseOf = (count: number, retryDelay: number) => {
     const attempts = { count, unended: 0, last: 'failed' } as const;
     const verdict = decide(
-      { attempts, part: 'due', isOver: false, cameInTime: true, isQueued: false },
+      { attempts, part: 'due', isOver: false, cameInTime: true, isPending: false },
       { attempts: Infinity, retryDelay },
     );
     return verdict.do === 'begin' && verdict.pause;
