@@ -6,7 +6,7 @@ import { clock } from '../base/time/clock.js';
 import { enterGroup } from './group.js';
 import { type JobLock, lockJob, type Result, runAttempt } from './job-attempt.js';
 import { jobNamed, type Plan } from './plan.js';
-import { addToHistory, RunRecords } from './records.js';
+import { RunRecords } from './records.js';
 import { type Slot, slotAt } from './timetable.js';
 
 export async function runByHand(
@@ -31,12 +31,12 @@ async function attemptByHand(plan: Plan, records: RunRecords): Promise<Result> {
   if (!lock) return { outcome: 'held' };
   plan.heldByHandUntil = Infinity;
   try {
-    const attempts = await records.read();
+    const attempts = await records.withLocalTime(await records.read());
     if (attempts === 'done') return { outcome: 'done' };
     if (plan.group && !(await enterGroup(plan, plan.group, lock, 0))) return { outcome: 'held' };
     const result = await runAttempt(plan, records, lock.lease, attempts.count + 1);
     const isDone = 'isDone' in result ? result.isDone : result.outcome === 'ran';
-    if (isDone) addToHistory(plan, 'success by hand');
+    if (isDone) records.noteSuccess('success by hand');
     return result;
   } finally {
     plan.heldByHandUntil = clock.wall();
@@ -63,7 +63,8 @@ let lastExtra = -Infinity;
 function extraSlot({ timetable }: Plan): Slot {
   const time = Math.floor(clock.wall());
   lastExtra = Math.abs(time - lastExtra) < 1_000 ? Math.max(time, lastExtra + 1) : time;
-  return { time, end: timetable.after(time), period: new Date(lastExtra).toISOString() };
+  const period = new Date(lastExtra).toISOString();
+  return { time, end: timetable.after(time), period, isExtra: true };
 }
 
 function readSlot({ name, timetable }: Plan, given: Date | string): Slot {

@@ -8,6 +8,11 @@ export interface Timetable {
   after(time: number): number;
   /** When the latest run was due at `time`, which may be that very moment. */
   latest(time: number): number;
+  /**
+   * Names the run at `time` by the local time of its pattern, such as `2026-11-24T09:00:00`. Servers with different zone
+   * data agree on that name, but not on `time`. Undefined if the run needs no such name.
+   */
+  localTime?(time: number): string | undefined;
 }
 
 /** One run of a schedule. */
@@ -17,6 +22,8 @@ export interface Slot {
   readonly end: number;
   /** The time in UTC, to the second: `2026-11-24T05:00:00Z`. It is stored, so its form must never change. */
   readonly period: string;
+  /** True for a run by hand that is outside the timetable. */
+  readonly isExtra?: boolean;
 }
 
 export function slotAt(timetable: Timetable, time: number): Slot {
