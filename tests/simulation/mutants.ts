@@ -1,7 +1,8 @@
 /**
- * `npm run stress mutants`: breaks the code in one way after another, and checks that the simulation notices each. Exits with
- * 1 if a mutant survives. Arguments select mutants by a part of their name or file, or by their group: `server`,
- * `core`, `waiting`, `load`, `sharing`, `several`, `quorum`, `outages`, `memcached`, `schedule`, `groups` or `search`.
+ * `npm run stress mutants`: breaks the code in one way after another, and checks that an invariant catches each. Exits with
+ * 1 if a mutant survives, is stale, or ends a run with any other error, which shows nothing about the invariants.
+ * Arguments select mutants by a part of their name or file, or by their group: `server`, `core`, `waiting`, `load`,
+ * `sharing`, `several`, `quorum`, `outages`, `memcached`, `schedule`, `groups` or `search`.
  */
 import type * as fc from 'fast-check';
 import { compileCore, type Mutant } from './core.js';
@@ -15,6 +16,7 @@ import { searchMutants } from './search/mutants.js';
 import { scenarioCalled } from './search/scenarios.js';
 import { type Scenario, search } from './search/search.js';
 import { simulate } from './simulate.js';
+import { unknownNameIn } from './stale-mutants.js';
 
 /** The number of runs in which a mutant must be caught, and their seed. */
 const { DLOCK_SIMULATION_RUNS: runs = '50000', DLOCK_SIMULATION_SEED: seed = '1' } = process.env;
@@ -65,15 +67,24 @@ const selected = all.filter(
 );
 
 const width = Math.max(...selected.map(({ name }) => name.length));
-let survivors = 0;
+let caught = 0;
 for (const { name, mutant, find } of selected) {
+  const unknownName = mutant && unknownNameIn(mutant);
+  if (unknownName) {
+    console.log(`${name.padEnd(width)}  STALE: ${unknownName}`);
+    continue;
+  }
   const { runs: needed, error } = await find(await compileCore(mutant));
-  const caught = error instanceof Violation ? error.invariant : error && `${error}`.split('\n')[0];
-  if (!error) survivors += 1;
-  console.log(`${name.padEnd(width)}  ${`${needed}`.padStart(6)}  ${caught ?? 'SURVIVED'}`);
+  if (error instanceof Violation) caught += 1;
+  console.log(`${name.padEnd(width)}  ${`${needed}`.padStart(6)}  ${outcomeOf(error)}`);
 }
-console.log(`${selected.length - survivors} of ${selected.length} mutants caught`);
-if (survivors > 0) process.exitCode = 1;
+console.log(`${caught} of ${selected.length} mutants caught`);
+if (caught < selected.length) process.exitCode = 1;
+
+function outcomeOf(error: unknown): string {
+  if (error instanceof Violation) return error.invariant;
+  return error ? `NOT BY AN INVARIANT: ${`${error}`.split('\n')[0]}` : 'SURVIVED';
+}
 
 function atRandom(scripts: fc.Arbitrary<AnyScript>): Hunt['find'] {
   return async (makeCore) => {

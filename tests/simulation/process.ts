@@ -5,6 +5,7 @@
 import type { Clock } from '../../src/base/time/clock.js';
 import type { Lease } from '../../src/lease/lease.js';
 import type { Core, CoreCopy } from './core.js';
+import { Violation } from './invariants.js';
 import type { ScheduledEvent, World } from './world.js';
 
 /** What runs first when a stall ends. In Node.js it can be either. */
@@ -114,7 +115,17 @@ export class SimulatedProcess implements Clock {
 
   setTimer(callback: () => void, ms: number): unknown {
     const delay = Math.min(Math.max(1, ms), 2 ** 31 - 1);
-    const timer: Timer = { callback, due: this.monotonic() + delay, event: undefined };
+    const fire = () => {
+      try {
+        callback();
+      } catch (error) {
+        // In Node.js, the error of a timer would end the process.
+        throw error instanceof Violation
+          ? error
+          : new Violation('no uncaught exception', `${error}`);
+      }
+    };
+    const timer: Timer = { callback: fire, due: this.monotonic() + delay, event: undefined };
     this.timers.add(timer);
     this.#schedule(timer);
     return timer;

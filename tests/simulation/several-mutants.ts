@@ -105,7 +105,7 @@ export const severalMutants: readonly Mutant[] = [
   {
     name: 'a leader gives up in an outage',
     file: 'api/lead.ts',
-    text: 'if (!(error instanceof StoreError)) throw error;',
+    text: 'if (!(error instanceof StoreError) || saysClosed(error)) throw error;',
     replacement: 'throw error;',
   },
   {

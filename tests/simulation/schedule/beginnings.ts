@@ -1,5 +1,6 @@
 /** Checks whether a body may begin. Each exception here is one that the manual lists. */
 import { must } from '../invariants.js';
+import { checkCatchUp } from './catch-up.js';
 import {
   type Attempt,
   cutOffs,
@@ -79,6 +80,8 @@ function mayBeUnrecorded(
   if (isRejected) return true;
   const { options, store } = history.script;
   if (history.had(['data loss'], start - options.ttl)) return true;
+  // Without its lease, a body can finish just as another server begins.
+  if (end?.wasLost && !hasReported(run, member, 'ran', start)) return true;
   // If the record has failed, an error follows.
   if (run.reports.findLast((each) => each.member === member)?.what === 'ran') return false;
   const at = end?.at ?? start;
@@ -139,20 +142,17 @@ function checkRetryDelay(history: History, { run, number, start }: Attempt, abou
 }
 
 /** For a job that was scheduled after the run was due. */
-function checkResumption(
-  history: History,
-  { generation, run, number }: Attempt,
-  about: string,
-): void {
+function checkResumption(history: History, attempt: Attempt, about: string): void {
+  const { generation, run, number } = attempt;
   const { attempts, catchUp, concurrency } = history.script.options;
   if (catchUp && generation.startWall - run.wall <= catchUp) return;
-  const invariant = 'a process that starts only resumes an interrupted run';
+  const invariant = 'a process that starts resumes only what its options allow';
   must(catchUp !== 0, invariant, `${about}, although catchUp is 0`);
   const hasBegun = number > 1 || run.attempts.length > 0;
   const dueUntil = run.wall + Math.max(catchUp ?? 0, punctual);
   const mayHaveWaited =
     concurrency && history.generations.some((each) => each.startWall < dueUntil);
-  must(hasBegun || Boolean(mayHaveWaited), invariant, `${about}, which has never begun`);
+  if (!hasBegun && !mayHaveWaited) checkCatchUp(history, attempt, about);
   // A failure or a death may be unknown to the store.
   if (attempts !== undefined || history.had([...outages, 'data loss'], run.due - history.skew))
     return;

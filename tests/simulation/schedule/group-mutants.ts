@@ -29,7 +29,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     name: 'a new process leaves a run that was waiting for its group',
     file: 'schedule/verdict.ts',
-    text: ' && !isQueued',
+    text: ' && !isPending',
     replacement: '',
   },
   {

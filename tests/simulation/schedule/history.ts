@@ -36,9 +36,15 @@ export interface Attempt {
   readonly signal: AbortSignal | undefined;
   /**
    * - `threw`: with an error of its own, while its job was not stopped
-   * - `aborted`: it has thrown after a stop; or it has returned, but its signal had aborted or its lease was lost
+   * - `aborted`: it has thrown after a stop; or it has returned, but its signal had aborted or `maxHold` was over
+   *
+   * `wasLost`: it has succeeded without knowing that its lease was lost.
    */
-  end?: { readonly at: number; readonly how: 'succeeded' | 'threw' | 'aborted' | 'killed' };
+  end?: {
+    readonly at: number;
+    readonly how: 'succeeded' | 'threw' | 'aborted' | 'killed';
+    readonly wasLost?: boolean;
+  };
   /** Whether the body is running, and has no reason to stop. */
   isAtWork(): boolean;
 }

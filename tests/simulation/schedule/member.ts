@@ -161,7 +161,8 @@ export class Member {
     const run = history.run(lease.name, time.getTime(), period);
     const { ms, end, onAbort } = nextBody(this, run);
     const signal = onAbort === 'ignores' ? undefined : lease.signal;
-    const hasLease = () => (process.deadlineOf(lease) ?? -Infinity) > process.leaseTime;
+    // Not `lease.held`, by which the body would learn of a loss.
+    const hasLease = () => JSON.parse(JSON.stringify(lease)).state === 'held';
     // The signal of a process that was stalled aborts only when that process resumes.
     const isAtWork = () =>
       signal && process.awakeFor > 1 ? !signal.aborted : hasLease() && !signal?.aborted;
@@ -181,9 +182,12 @@ export class Member {
     history.running.add(attempt);
     return new Promise((resolve, reject) => {
       const finish = (throws: boolean, error: unknown) => {
-        const isAborted = signal?.aborted || !lease.held;
+        const wasLost = !hasLease();
+        // After `maxHold`, the attempt has failed, whatever its body does.
+        const isAborted = signal ? signal.aborted || wasLost : this.#hasTimedOut(attempt);
         const hasFailed = throws && error !== signal?.reason && !generation.stopped;
-        this.#end(attempt, hasFailed ? 'threw' : isAborted || throws ? 'aborted' : 'succeeded');
+        const how = hasFailed ? 'threw' : isAborted || throws ? 'aborted' : 'succeeded';
+        this.#end(attempt, how, wasLost);
         if (throws) reject(error);
         else resolve();
       };
@@ -194,6 +198,11 @@ export class Member {
         process.later(20, () => finish(onAbort !== 'returns', error));
       });
     });
+  }
+
+  #hasTimedOut({ start }: Attempt): boolean {
+    const { script, world } = this.#around.history;
+    return world.now - start >= (script.options.maxHold ?? Infinity);
   }
 
   #checkAbort({ generation, run, end }: Attempt, reason: unknown): void {
@@ -210,10 +219,10 @@ export class Member {
     }
   }
 
-  #end(attempt: Attempt, how: NonNullable<Attempt['end']>['how']): void {
+  #end(attempt: Attempt, how: NonNullable<Attempt['end']>['how'], wasLost = false): void {
     const { running, world } = this.#around.history;
     if (!running.delete(attempt)) return;
-    attempt.end = { at: world.now, how };
+    attempt.end = { at: world.now, how, wasLost };
     world.log(`body ${how}`, this.process.name, () => named(attempt.run));
   }
 
@@ -222,6 +231,10 @@ export class Member {
     const { history } = this.#around;
     const run = history.run(job, Date.parse(period));
     run.reports.push({ member: this, at: history.world.now, what });
+    const own = run.attempts.findLast(({ member, isByHand }) => member === this && !isByHand);
+    const isDropped = what === 'lost' && own?.end?.how === 'succeeded' && own.end.wasLost;
+    const invariant = 'a body that finishes without learning of its lost lease counts as done';
+    this.#check(() => must(!isDropped, invariant, named(run)));
     history.world.log(`reported ${what}`, this.process.name, () => `${named(run)} ${error ?? ''}`);
   }
 

@@ -5,7 +5,7 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'a late grant starts the body without a pause',
     file: 'schedule/standby.ts',
-    text: 'await sleepUnlessAborted(terms.ttl, shutdown.stopping, lock.lease.lost);',
+    text: 'await sleepUnlessAborted(terms.ttl, shutdown.stopping, lock.lease.lost, preempted.signal);',
     replacement: '',
   },
   {
@@ -149,7 +149,7 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'a process that starts ignores the run before the latest',
     file: 'schedule/agenda.ts',
-    text: 'if (earlier?.records.areKept)',
+    text: 'if (earlier && isEarlierOfInterest)',
     replacement: 'if (false)',
   },
   {
@@ -272,19 +272,93 @@ export const scheduleMutants: readonly Mutant[] = [
     text: 'while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);',
     replacement: '',
   },
+  {
+    name: 'a body that has not learned of its lost lease is run again',
+    file: 'schedule/job-attempt.ts',
+    text: 'const loss = lease.unnoticedLoss;',
+    replacement: 'const loss = undefined;',
+  },
+  // These need a fleet that is down across a due time.
+  {
+    name: 'no run is caught up by default',
+    file: 'schedule/due-run.ts',
+    text: 'this.records.isQueued || this.isCatchUp',
+    replacement: 'this.records.isQueued',
+  },
+  {
+    name: 'a run is caught up only after the first success',
+    file: 'schedule/registration.ts',
+    text: 'await scheduled.write(plan.shutdown.stopping);',
+    replacement: '',
+  },
+  {
+    name: 'a run is caught up however old it is',
+    file: 'schedule/due-run.ts',
+    text: 'const defaultCatchUpMs = 3_600_000;',
+    replacement: 'const defaultCatchUpMs = Infinity;',
+  },
+  {
+    name: 'a run is caught up with attempts: 1',
+    file: 'schedule/due-run.ts',
+    text: ' && attempts !== 1',
+    replacement: '',
+  },
+  {
+    name: 'a run is caught up beyond an explicit catchUp',
+    file: 'schedule/due-run.ts',
+    text: 'catchUp === undefined && ',
+    replacement: '',
+  },
+  {
+    name: 'a run is caught up although the job has succeeded since',
+    file: 'schedule/due-run.ts',
+    text: "(await ageOfLast(this.#plan, 'success'))",
+    replacement: 'Infinity',
+  },
+  {
+    name: 'a success during the wait for the lock does not cancel a catch-up',
+    file: 'schedule/standby.ts',
+    text: 'if (run.isCatchUp) await',
+    replacement: 'if (false) await',
+  },
+  {
+    name: 'the first process catches up a run from before the job existed',
+    file: 'schedule/registration.ts',
+    text: '    return false;',
+    replacement: '    return true;',
+  },
+  {
+    name: 'the second process catches up a run from before the job existed',
+    file: 'schedule/registration.ts',
+    text: 'await this.#previous.writePredatesJob();',
+    replacement: '',
+  },
+  {
+    name: 'a catch-up of the first run reports the one before it',
+    file: 'schedule/agenda.ts',
+    text: ' && !(await earlier.records.predatesJob())',
+    replacement: '',
+  },
+  {
+    name: 'a run that is not caught up is not reported',
+    file: 'schedule/verdict.ts',
+    text: "part === 'expecting' ? 'report' : 'leave'",
+    replacement: "'leave'",
+  },
   // These need a request that arrives late or twice.
   {
     name: 'the record of an attempt is released before it is written',
     file: 'schedule/records.ts',
-    text: 'return record.write();',
+    text: '      await record.write();',
     replacement:
-      'return record.session.store.release(record.name, record.token).then(() => record.write());',
+      'await record.session.store.release(record.name, record.token); await record.write();',
   },
   {
     name: 'the mark of a run is released before it is written',
     file: 'api/once.ts',
     text: '  const pauses = growingPauses(10, 1_000);',
-    replacement: 'await done.release(); const pauses = growingPauses(10, 1_000);',
+    replacement:
+      'await done.session.store.release(done.name, done.token).catch(() => {}); const pauses = growingPauses(10, 1_000);',
   },
   // These need a quorum.
   {

@@ -63,14 +63,14 @@ function endOf({ script }: History, { start, end }: Attempt): number {
 }
 
 /** Two ttls, and time for the requests, a poll, the head start of other servers, and a store that rounds up. */
-function takeoverTime({ script, skew, standbyInterval }: History, count: number): number {
+export function takeoverTime({ script, skew, standbyInterval }: History, count: number): number {
   const { options, store } = script;
   const requests = 20 * (count + 2) * store.latency;
   return 2 * options.ttl + 2_500 + standbyInterval + store.step + requests + skew;
 }
 
 /** The end of the first `ms` milliseconds from `start` on in which nothing fails, and no other run has the job's lock or is in its group. */
-function afterCalm(history: History, run: Run, start: number, ms: number): number {
+export function afterCalm(history: History, run: Run, start: number, ms: number): number {
   const { timeout } = history.script.store;
   const bodies = history.runs
     .flatMap((other) =>

@@ -78,6 +78,27 @@ export const fleetRegressions: readonly Regression[] = [
     },
   },
   {
+    title: 'a run by hand stands in for a catch-up that is waiting for the lock on another server',
+    script: {
+      ...fleet,
+      clocks: [0, 0],
+      bodies: [{ ms: 2_000, end: 'returns', onAbort: 'throws' }],
+      steps: [
+        { after: 4_000, server: 0, action: { do: 'stop', ms: 2_500, wait: 0 } },
+        { after: 0, server: 1, action: { do: 'stop', ms: 3_000, wait: 0 } },
+        { after: 2_501, server: 0, action: { do: 'run now', ms: 0 } },
+      ],
+    },
+  },
+  {
+    title: 'a run that is more than an hour old is reported, and not caught up',
+    script: {
+      ...fleet,
+      timetable: { pattern: '90m', interval: 5_400_000 },
+      steps: [{ after: 4_000, server: 0, action: { do: 'stop', ms: 3_602_000, wait: 0 } }],
+    },
+  },
+  {
     title: 'three deaths end a run, also on a server that has stood by from the start',
     script: { ...fleet, clocks: [0, 0, 0, 0], bodies: [deadly, deadly, deadly] },
   },

@@ -1,4 +1,4 @@
-/** Generates scripts for a fleet: deployments on a healthy store, all faults together, and many schedules at once. */
+/** Generates scripts for a fleet: deployments and downtimes on a healthy store, all faults together, and many schedules at once. */
 import * as fc from 'fast-check';
 import { type Action, type Body, type FleetScript, firstDue, type Step } from './script.js';
 
@@ -202,6 +202,38 @@ const ofNewcomers = fc.record({
   ),
 });
 
+/** All servers are down across a due time: the first one, or a later one after a success or a failure. */
+const ofDowntime = fc
+  .record({
+    ...oneJob(fc.oneof(ofProcesses, ofProcesses, ofAll), some(0, 0, 5, -300, 400)),
+    timetable: fc.oneof(
+      { weight: 6, arbitrary: some(everyMinute, { pattern: '120s', interval: 120_000 }) },
+      some({ pattern: '90m', interval: 5_400_000 }),
+    ),
+    flaw: sometimes<FleetScript['flaw']>('always throws'),
+    bodies: some([]),
+    downtime: fc.record({
+      do: some('stop' as const, 'kill' as const),
+      run: fc.nat(1),
+      early: between(0, 2_500),
+      /** As a share of the interval. */
+      late: fc.oneof(between(0, 100), between(0, 100), between(0, 250)),
+    }),
+  })
+  .map(({ downtime, steps, ...script }): FleetScript => {
+    const { interval } = script.timetable;
+    const ms = downtime.early + (interval * downtime.late) / 100;
+    const down = script.clocks.map((_, server) => ({
+      after: server === 0 ? firstDue + downtime.run * interval - downtime.early : 0,
+      server,
+      action: { do: downtime.do, ms, wait: 0 },
+    }));
+    // The other faults follow the restart.
+    const [first, ...later] = steps;
+    const following = first ? [{ ...first, after: ms + (first.after % 4_000) }, ...later] : [];
+    return { ...script, steps: [...down, ...following] };
+  });
+
 /** The store fails while a body runs or ends, and other servers stand by. */
 const ofTakeovers = fc.record({
   ...oneJob(ofStore, some(0)),
@@ -300,6 +332,7 @@ export const ofFleet: fc.Arbitrary<FleetScript> = fc.oneof(
   { weight: 3, arbitrary: ofRetries },
   { weight: 3, arbitrary: ofLongRetries },
   { weight: 1, arbitrary: ofNewcomers },
+  { weight: 3, arbitrary: ofDowntime },
   { weight: 3, arbitrary: ofTakeovers },
   { weight: 1, arbitrary: ofBacklog },
   { weight: 3, arbitrary: ofLateRequests },

@@ -7,7 +7,7 @@
  * - `run.ts` plays it, with a `Member` for each process. They write what they see into the `History`. The
  *   `Network` of each decides what happens to its messages.
  * - `beginnings.ts` checks each body that begins, and `verdict.ts` each run at the end. `progress.ts` checks that
- *   each attempt and each report has come in time.
+ *   each attempt and each report has come in time, and `catch-up.ts` what new processes do about a run that nobody began.
  *
  * `npm run stress simulation schedule groups` makes many random runs, without the option `concurrency` and with it.
  */

@@ -1,6 +1,7 @@
 /** Judges each run when the script is over. Each exception here is one that the manual lists. */
 import { periodLock } from '../../../src/base/arguments/names.js';
 import { must } from '../invariants.js';
+import { checkCaughtUp, checkMissExisted } from './catch-up.js';
 import {
   type Generation,
   type History,
@@ -23,6 +24,7 @@ export function judge(history: History, calmAt: number): void {
   for (const run of history.dueUntil(calmAt)) {
     checkPause(history, run);
     checkProgress(history, run);
+    checkCaughtUp(history, run);
     if (hasSucceeded(run)) continue;
     checkReported(history, run);
     checkTakeover(history, run);
@@ -128,6 +130,7 @@ function checkGivenUp(history: History, run: Run): void {
 }
 
 function checkMiss(history: History, run: Run, report: Report): void {
+  if (run.attempts.length === 0) checkMissExisted(history, run);
   const success = run.attempts.find(({ end }) => end?.how === 'succeeded');
   if (!success?.end) return;
   const { options } = history.script;
@@ -145,6 +148,7 @@ function checkMiss(history: History, run: Run, report: Report): void {
   const isExcused =
     isCaughtUp ||
     success.isByHand ||
+    success.end.wasLost ||
     history.had(
       ['data loss'],
       run.due - history.skew - options.ttl,
