@@ -16,8 +16,8 @@ import { execa } from 'execa';
 import { temporaryDirectory } from './servers/directories.js';
 import { skipUnlessRequired } from './servers/install.js';
 
-/** The commit or tag of the last release, 1.8.0. Only this version runs beside the current code. */
-const lastRelease = 'bfb7c18';
+/** The commit or tag of the last release, 2.0.0. Only this version runs beside the current code. */
+const lastRelease = '5f9cf36';
 
 /**
  * The first release of each format of the stored data, with what that format has added. These versions only write data,
@@ -29,6 +29,7 @@ export const formats = [
   { format: 3, commit: 'e746265' }, // 1.0.0-rc.2: owner records, marks of broken locks, periods of `schedule`
   { format: 4, commit: '0c1a324' }, // 1.0.0: intervals, and the records of a job
   { format: 5, commit: 'e0237c7' }, // 1.6.0: tokens that end in `d10c`
+  { format: 6, commit: '5f9cf36' }, // 2.0.0: lifetimes on Memcached, moves on etcd, the record `queued`
 ];
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
