@@ -25,7 +25,8 @@ export function watchForEarlyExit(
     // A signal to the whole group may still be waiting in the event loop, behind the command's exit.
     await pause(oneLoopIteration);
     if (!stopSignal) return code;
-    const trap = `trap "" ${stopSignal.slice('SIG'.length)}`;
+    // Without the `exit`, bash and BusyBox would replace themselves by the command, which may catch the signal again.
+    const trap = `sh -c 'trap "" ${stopSignal.slice('SIG'.length)}; COMMAND; exit $?'`;
     reporter.tell(
       'error',
       `the command exited with 0 after ${stopSignal}, and may have stopped halfway, so the period is not done; if it always finishes its work, let it ignore the signal, as with ${trap}`,

@@ -253,6 +253,23 @@ describe('a command that exits with 0 after a signal', { concurrency: 3, skip: n
     assert.ok(await runsAgain(store));
   });
 
+  test("the manual's trap works in bash, around a program that catches the signal", async () => {
+    const store = fileStore();
+    const { script, finish } = blockingScript();
+    const program = `process.on('SIGTERM', () => {}); console.error('up'); child_process.execSync(process.argv[1])`;
+    const shell = ['bash', '-c', 'trap "" TERM; "$@"; exit $?', 'bash'];
+    const started = dlock(
+      ['-v', ...once, '--', ...shell, process.execPath, '-e', program, script],
+      { store },
+    );
+    const said = listenTo(started);
+    await said('up\n');
+    started.kill('SIGTERM');
+    await said('passing SIGTERM on');
+    await finish();
+    assert.deepEqual([(await started).exitCode, await runsAgain(store)], [0, false]);
+  });
+
   for (const [title, trap, signal, options] of [
     ['it ignores the signal', 'trap "" TERM', 'SIGTERM', once],
     ['the signal does not tell it to stop', 'trap : USR2', 'SIGUSR2', once],
