@@ -75,14 +75,19 @@ for (const { name, mutant, find } of selected) {
     continue;
   }
   const { runs: needed, error } = await find(await compileCore(mutant));
-  if (error instanceof Violation) caught += 1;
+  if (isCaughtBy(error)) caught += 1;
   console.log(`${name.padEnd(width)}  ${`${needed}`.padStart(6)}  ${outcomeOf(error)}`);
 }
 console.log(`${caught} of ${selected.length} mutants caught`);
 if (caught < selected.length) process.exitCode = 1;
 
+/** Some invariants forbid any unexpected error. A mutant that merely crashes would break these, whatever its fault. */
+function isCaughtBy(error: unknown): error is Violation {
+  return error instanceof Violation && !/\b(TypeError|ReferenceError)\b/.test(error.message);
+}
+
 function outcomeOf(error: unknown): string {
-  if (error instanceof Violation) return error.invariant;
+  if (isCaughtBy(error)) return error.invariant;
   return error ? `NOT BY AN INVARIANT: ${`${error}`.split('\n')[0]}` : 'SURVIVED';
 }
 
