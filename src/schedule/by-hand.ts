@@ -35,8 +35,9 @@ async function attemptByHand(plan: Plan, records: RunRecords): Promise<Result> {
     if (attempts === 'done') return { outcome: 'done' };
     if (plan.group && !(await enterGroup(plan, plan.group, lock, 0))) return { outcome: 'held' };
     const result = await runAttempt(plan, records, lock.lease, attempts.count + 1);
-    const isDone = 'isDone' in result ? result.isDone : result.outcome === 'ran';
-    if (isDone) records.noteSuccess('success by hand');
+    const hasSucceeded =
+      'isDone' in result ? result.isDone : ['ran', 'unrecorded'].includes(result.outcome);
+    if (hasSucceeded) records.noteSuccess('success by hand');
     return result;
   } finally {
     plan.heldByHandUntil = clock.wall();

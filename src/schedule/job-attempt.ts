@@ -2,7 +2,7 @@
 import { acquireOrWait } from '../api/acquire.js';
 import { isEcho } from '../api/lead.js';
 import { runOnce } from '../api/once.js';
-import type { Run } from '../api/record-in.js';
+import { type Run, saysCommitInDoubt } from '../api/record-in.js';
 import { onAbort } from '../base/abort.js';
 import { LeaseLostError } from '../base/errors/errors.js';
 import { warn } from '../base/errors/warnings.js';
@@ -23,6 +23,8 @@ export type Result =
   | { readonly outcome: 'held' }
   /** `unrecorded`: the body has succeeded, but the store does not know that. */
   | { readonly outcome: 'unrecorded'; readonly error: unknown }
+  /** `in doubt`: the body has returned after `recordIn`, but the store could not tell whether it has committed. */
+  | { readonly outcome: 'in doubt'; readonly error: unknown }
   /** `isDone`: the run is done all the same, since the body had committed its `recordIn`. */
   | (Failure & { readonly isDone: boolean });
 
@@ -110,8 +112,7 @@ export async function runAttempt(
     const loss = lease.unnoticedLoss;
     // A body that was told to stop may have returned early.
     if (!loss && (lease.isWatched || !lease.held)) lease.signal.throwIfAborted();
-    // The run is finished, but another server may have worked on it at the same time.
-    if (loss && report) void reportError(plan, loss, period);
+    if (loss && report) void reportError(plan, finishedAfter(loss, period), period);
     progress.hasSucceeded = true;
     return value;
   };
@@ -132,9 +133,16 @@ export async function runAttempt(
   } catch (error) {
     if (!progress.isCounted) throw error;
     if (progress.hasSucceeded) return { outcome: 'unrecorded', error };
+    if (saysCommitInDoubt(error)) return { outcome: 'in doubt', error };
     const ending = await fail(error);
     return { ...ending, isDone: progress.recordsItself && (await records.isCommitted()) };
   }
+}
+
+/** The report for a body that has outlived its lease. A plain loss would read as if the run had to be repeated. */
+function finishedAfter({ message, lock, reason, cause }: LeaseLostError, period: string) {
+  const done = `The work was done for the period ${period}, but another server may have done it, too`;
+  return new LeaseLostError(`${done}. ${message}`, { lock, reason, cause });
 }
 
 /** Records how the attempt has ended. Never rejects. If the store keeps failing, the attempt counts as interrupted. */

@@ -3,12 +3,6 @@ import { internalsOf } from '../base/internals.js';
 import { Alarm } from '../base/time/alarm.js';
 import type { LockStore } from '../store.js';
 
-/**
- * How long a running body may go on after a stop without `wait`. Without a grace period, work that is about to finish
- * would be repeated. With a long one, the platform would kill the process first: Docker does so after ten seconds.
- */
-export const defaultGraceMs = 5_000;
-
 export class Shutdown {
   readonly #store: LockStore;
   readonly #stopping = new AbortController();

@@ -298,7 +298,7 @@ test("a body that has lost the job's lease counts towards the limit until it end
   start(store);
   await until(10 * minute);
   assert.deepEqual([seen.begun.length, seen.peak], [3, 2]);
-  assert.match(errors.join(), /^LeaseLostError: The lease on lock "0" is lost/);
+  assert.match(errors.join(), /^LeaseLostError: .*The lease on lock "0" is lost/);
 });
 
 test('a body that hangs leaves the group after maxHold', async () => {

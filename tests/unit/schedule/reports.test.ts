@@ -8,6 +8,7 @@ import { historyLife, lastRecord } from '../../../src/schedule/format.js';
 import { cut } from '../../support/scripted-store.js';
 import {
   abandonBody,
+  type Body,
   clock,
   connect,
   dyingServer,
@@ -204,6 +205,41 @@ test('a run that throws after its commit is done, and is not given up', async ()
   });
   await until(hour - 1);
   assert.deepEqual([outcomes, errors], [['failed', 'done'], ['Error: no data']]);
+});
+
+/** A body that calls `recordIn`, and returns in an outage. */
+const commitsBeforeOutage: Body = async (_, { recordIn }) => {
+  await recordIn(async () => {});
+  shared.isDown = runs.length === 1;
+};
+
+for (const [title, store, attempts, expected] of [
+  ['is done', recording, 1, ['lost', 'done']],
+  [
+    'is repeated if it was rolled back',
+    () => ({ ...connect(), record: async () => true }),
+    2,
+    ['lost', 'failed'],
+  ],
+] as const) {
+  test(`a run whose commit a long outage leaves in doubt ${title}`, async () => {
+    server(commitsBeforeOutage, { store: store(), attempts });
+    await until(5 * minute);
+    assert.match(`${errors[0]}`, /may not have been committed/);
+    shared.isDown = false;
+    await until(10 * minute);
+    assert.deepEqual(outcomes.slice(0, 2), expected);
+    const hasSucceeded = await shared.memory.extend(lastRecord('import', 'success'), 'done', 1);
+    assert.deepEqual([runs.length, hasSucceeded], [attempts, attempts === 1]);
+  });
+}
+
+test('a stop does not wait for the confirmation of a commit', async () => {
+  const job = server(commitsBeforeOutage, { store: recording() });
+  await until(1_000);
+  const start = clock.monotonic();
+  await clock.passing(job.stop());
+  assert.ok(clock.monotonic() - start < 1_000);
 });
 
 test('a transaction that blocks the record of the run is no outage', async () => {

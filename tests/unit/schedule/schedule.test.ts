@@ -106,7 +106,10 @@ for (const [title, outage] of [
     shared.isDown = false;
     await until(hour - 1);
     assert.deepEqual([times(), outcomes], [['05:00:00'], ['ran']]);
-    assert.match(`${errors[0]}`, /^LeaseLostError: The lease on lock "import".* is lost/);
+    assert.match(
+      `${errors[0]}`,
+      /^LeaseLostError: The work was done .* The lease on lock "import".* is lost/,
+    );
   });
 }
 

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pause } from '../../../src/base/time/clock.js';
+import { sleepUnlessAborted } from '../../../src/base/time/sleep.js';
+import { subscribe } from '../../../src/index.js';
 import { openStore } from '../../../src/open/index.js';
 import type { Job } from '../../../src/schedule/index.js';
 import { QuorumStore } from '../../../src/stores/quorum/index.js';
@@ -19,11 +21,10 @@ import {
   working,
 } from './fleet.js';
 
-const stops: Record<string, (job: Job, shutdown: AbortController) => unknown> = {
+const stops: Record<string, (job: Job) => unknown> = {
   'stop()': (job) => job.stop(),
   'stop({})': (job) => job.stop({}),
   'stop as a listener': (job) => Reflect.apply(job.stop, undefined, ['SIGTERM', 15]),
-  'the option signal': (_, shutdown) => shutdown.abort(),
 };
 for (const [title, stop] of Object.entries(stops)) {
   for (const [what, ms, end, expected] of [
@@ -31,16 +32,26 @@ for (const [title, stop] of Object.entries(stops)) {
     ['go on for only five seconds', hour, 6_000, ['stopped', 'ran']],
   ] as const) {
     test(`${title} lets a body ${what}`, async () => {
-      const shutdown = new AbortController();
-      const job = server(working(ms), { signal: shutdown.signal });
+      const job = server(working(ms));
       server();
       await until(1_000);
-      void stop(job, shutdown);
+      void stop(job);
       await until(2 * minute);
       assert.deepEqual([runs[0]?.end, outcomes, errors], [end, expected, []]);
     });
   }
 }
+
+test('a body that returns early at the signal which stops its job is not done', async () => {
+  const shutdown = new AbortController();
+  const { signal } = shutdown;
+  server((lease) => sleepUnlessAborted(hour, lease.signal, signal), { signal });
+  server();
+  await until(1_000);
+  shutdown.abort();
+  await until(2 * minute);
+  assert.deepEqual(outcomes, ['stopped', 'ran']);
+});
 
 test('a body whose last step stops its job is not repeated', async () => {
   for (const _ of 'ab') {
@@ -106,6 +117,20 @@ for (const isStopped of [false, true]) {
     if (isStopped) void job.stop();
     await clock.passing(store.close());
     assert.deepEqual([elapsed(), outcomes, errors.length], [3_000, ['ran'], isStopped ? 0 : 1]);
+  });
+}
+
+for (const timeout of [500, 5_000]) {
+  test(`close aborts a long body in time to record its stop, with a timeout of ${timeout} ms`, async () => {
+    const store = await openStore('memory:', { timeout });
+    const failures: unknown[] = [];
+    const unsubscribe = subscribe('store-error', ({ error }) => void failures.push(error));
+    server(working(hour), { store });
+    await until(1_000);
+    await clock.passing(store.close());
+    await until(minute);
+    unsubscribe();
+    assert.deepEqual([runs[0]?.end, outcomes, failures], [1_000 + 0.8 * timeout, ['stopped'], []]);
   });
 }
 
