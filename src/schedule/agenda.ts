@@ -17,11 +17,10 @@ export class Agenda {
   next: number;
   /** Called when an audit finds that this server is to stand by for the latest run. */
   onResume = () => {};
-  /** Undefined until the audits of the start have begun. */
-  registration: Registration | undefined;
   readonly #plan: Plan;
   readonly #audited = new Set<DueRun>();
   #latest: DueRun | undefined;
+  #registration: Registration | undefined;
   /** The latest time that the clock has shown. */
   #seen: number;
 
@@ -72,8 +71,12 @@ export class Agenda {
   async auditEarlierRuns(latest: DueRun): Promise<void> {
     const plan = this.#plan;
     if (plan.catchUp === 0) return;
-    const registration = new Registration(plan, latest.records);
-    this.registration = registration;
+    const registration = new Registration(
+      plan,
+      latest.records,
+      () => (this.#latest ?? latest).records,
+    );
+    this.#registration = registration;
     const wasDue = latest.part === 'due';
     const earlier = runPreceding(plan, latest);
     // Performance: with thousands of new jobs, each request counts. If this fails, the audits ask again.
@@ -82,8 +85,9 @@ export class Agenda {
       async () => (await registration.existed()) || earlier?.records.isStarted(),
     ).catch(() => true);
     // The job may be known only by its first success, and that may have been the latest run, or one after it.
+    const isOpen = () => latest.isLatest && latest.state !== 'ended';
     const isExpected = async () =>
-      (await registration.existed()) && latest.isLatest && !(await latest.records.isDone());
+      (await registration.existed()) && isOpen() && !(await latest.records.isDone());
     if (earlier && isEarlierOfInterest) {
       const isCaughtUp = wasDue || latest.mayCatchUp(plan.terms.ttl);
       const isEarlierExpected = async () =>
@@ -93,6 +97,10 @@ export class Agenda {
     // A server whose clock is a little behind may just be beginning the run, and a catch-up would cost it a pause.
     const delay = Math.max(0, latest.slot.time + tolerance - clock.wall());
     if (!wasDue && latest.records.areKept) this.audit(latest, { isExpected, delay });
+  }
+
+  renewRegistration(): void {
+    this.#registration?.renewIfDue();
   }
 
   /**

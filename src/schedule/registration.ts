@@ -18,14 +18,19 @@ import { exists, hasSucceeded, type RunRecords, recordOf } from './records.js';
 export class Registration {
   readonly #plan: Plan;
   readonly #previous: RunRecords;
+  readonly #latest: () => RunRecords;
   #existed: boolean | undefined;
   /** When to register the job again, by the wall clock. */
   #renewAt = Infinity;
 
-  /** @param previous the latest run that was due when this process scheduled the job. */
-  constructor(plan: Plan, previous: RunRecords) {
+  /**
+   * @param previous the latest run that was due when this process scheduled the job.
+   * @param latest returns the run that is the latest now.
+   */
+  constructor(plan: Plan, previous: RunRecords, latest: () => RunRecords) {
     this.#plan = plan;
     this.#previous = previous;
+    this.#latest = latest;
   }
 
   /** Resolves to whether the job existed when the previous run was due. Registers the job if it is new. */
@@ -63,7 +68,8 @@ export class Registration {
     if (await exists(plan, scheduled)) return !(await this.#previous.predatesJob());
     // A success shows as well that the job exists, and format 6 has no other sign of that.
     if (await hasSucceeded(plan)) return true;
-    await this.#previous.writePredatesJob();
+    // Not the previous run: if the markers are missing at a renewal, the store has also forgotten that later runs are done.
+    await this.#latest().writePredatesJob();
     await scheduled.write(plan.shutdown.stopping);
     return false;
   }

@@ -330,7 +330,7 @@ export const scheduleMutants: readonly Mutant[] = [
   {
     name: 'the second process catches up a run from before the job existed',
     file: 'schedule/registration.ts',
-    text: 'await this.#previous.writePredatesJob();',
+    text: 'await this.#latest().writePredatesJob();',
     replacement: '',
   },
   {

@@ -6,6 +6,7 @@ import { doneToken } from '../../../src/base/token-format.js';
 import type { LockStore } from '../../../src/index.js';
 import { historyLife, queuedRecord, timetableRecord } from '../../../src/schedule/format.js';
 import { schedule } from '../../../src/schedule/index.js';
+import { MemoryStore } from '../../../src/stores/memory/index.js';
 import {
   attempts,
   type Body,
@@ -154,6 +155,69 @@ test('a run that was waiting for a group is resumed after the job has left it, h
   assert.deepEqual(events, ['05:00 ran']);
 });
 
+describe('with many jobs', () => {
+  /** Schedules jobs on one store, and notes which have begun, and which are reported. */
+  function tenants(
+    count: number,
+    body: () => unknown,
+    { pattern = daily.pattern, ...options }: Options = {},
+  ) {
+    const store = { ...connect(), maxAttemptsInFlight: 2 };
+    const [begun, reports] = [[] as number[], [] as unknown[]];
+    const work: Body = (_, { time }) => {
+      if (+time === five) begun.push(elapsed());
+      return body();
+    };
+    const onError = (error: unknown) => reports.push(error);
+    const jobs = Array.from({ length: count }, (_, tenant) =>
+      schedule(store, `tenant ${tenant}`, pattern, work, { onError, ...options }),
+    );
+    return {
+      begun,
+      reports,
+      stop: () => clock.passing(Promise.all(jobs.map((job) => job.stop('1h')))),
+    };
+  }
+
+  /** Registers the jobs, and starts them again ten seconds after their first run was due. */
+  async function restarted(...terms: Parameters<typeof tenants>) {
+    const first = tenants(...terms);
+    await until(-500);
+    await first.stop();
+    await until(10_000);
+    return tenants(...terms);
+  }
+
+  test('only a hundred catch-ups hold their locks at a time on a small pool, and all are done', async () => {
+    const { begun, reports } = await restarted(250, () => {});
+    await until(minute);
+    assert.equal(begun.length, 100);
+    await until(3 * minute);
+    assert.deepEqual([begun.length, reports], [250, []]);
+  });
+
+  test('a catch-up that finds no room in time is reported', async () => {
+    const { begun, reports } = await restarted(150, () => {}, { pattern: '* * * * *' });
+    await until(3 * minute);
+    assert.deepEqual([begun.length, reports.length], [100, 50]);
+  });
+
+  test('a catch-up that waits for its group is resumed after another restart, however late', async () => {
+    const terms = [
+      2,
+      () => pause(10 * minute),
+      { concurrency: { group: 'imports', limit: 1 } },
+    ] as const;
+    const second = await restarted(...terms);
+    await until(5 * minute);
+    await second.stop();
+    await until(2 * hour);
+    const third = tenants(...terms);
+    await until(3 * hour);
+    assert.deepEqual([second.begun.length, third.begun.length, third.reports], [1, 1, []]);
+  });
+});
+
 describe('job.run in a process that is catching up', () => {
   for (const setUp of [0, 2_000]) {
     test(`is not refused ${setUp} ms after the start, and stands in for the run`, async () => {
@@ -193,6 +257,15 @@ describe('the registration of a job', () => {
     server(undefined, forgetful());
     await until(day + hour);
     assert.deepEqual(events, ['05:00 ran']);
+  });
+
+  test('does not vouch for a run that the store has forgotten when it is renewed', async () => {
+    const forgetful = () => ({ ...daily, store: { ...connect(), maxTtl: hour } });
+    void pause(10 * minute).then(() => Object.assign(shared, { memory: new MemoryStore() }));
+    await downBetween(40 * minute, 41 * minute, forgetful());
+    server(undefined, forgetful());
+    await until(2 * hour);
+    assert.deepEqual(events, []);
   });
 
   for (const method of ['extend', 'acquire'] as const) {
