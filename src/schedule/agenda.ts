@@ -89,7 +89,7 @@ export class Agenda {
     const isExpected = async () =>
       (await registration.existed()) && isOpen() && !(await latest.records.isDone());
     if (earlier && isEarlierOfInterest) {
-      const isCaughtUp = wasDue || latest.mayCatchUp(plan.terms.ttl);
+      const isCaughtUp = wasDue || latest.mayCatchUp();
       const isEarlierExpected = async () =>
         (await isExpected()) && !(await earlier.records.predatesJob());
       this.audit(earlier, isCaughtUp ? { isExpected: isEarlierExpected } : {});

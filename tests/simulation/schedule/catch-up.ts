@@ -81,9 +81,14 @@ function isCoveredByDefault({ script }: History, run: Run, { startWall }: Genera
   return catchUp === undefined && attempts !== 1 && startWall - run.wall <= defaultCatchUp;
 }
 
-/** A server whose clock is set back can take an older run for the latest. */
+/**
+ * A server whose clock is behind can take an older run for the latest. If its clock was set back, or the store has lost
+ * its data, that run has no marker.
+ */
 function mayHaveExisted(history: History, run: Run): boolean {
-  return run.due >= firstDue || history.had(['set clock'], 0);
+  const isUnmarked =
+    history.had(['set clock'], 0) || (history.skew > 0 && history.had(['data loss'], 0));
+  return run.due >= firstDue || isUnmarked;
 }
 
 /** Whether the store must know the job: a process had it for two calm seconds before the due time, and no data was lost. */

@@ -180,11 +180,14 @@ export class Member {
     this.#check(() => checkBeginning(history, attempt));
     run.attempts.push(attempt);
     history.running.add(attempt);
+    // Once the timer of `maxHold` has fired, the attempt has failed. A body that blocks the process may end before that.
+    let hasTimedOut = false;
+    const { maxHold } = history.script.options;
+    if (maxHold) process.setTimer(() => (hasTimedOut = true), maxHold);
     return new Promise((resolve, reject) => {
       const finish = (throws: boolean, error: unknown) => {
         const wasLost = !hasLease();
-        // After `maxHold`, the attempt has failed, whatever its body does.
-        const isAborted = signal ? signal.aborted || wasLost : this.#hasTimedOut(attempt);
+        const isAborted = signal ? signal.aborted || wasLost : hasTimedOut;
         const hasFailed = throws && error !== signal?.reason && !generation.stopped;
         const how = hasFailed ? 'threw' : isAborted || throws ? 'aborted' : 'succeeded';
         this.#end(attempt, how, wasLost);
@@ -198,11 +201,6 @@ export class Member {
         process.later(20, () => finish(onAbort !== 'returns', error));
       });
     });
-  }
-
-  #hasTimedOut({ start }: Attempt): boolean {
-    const { script, world } = this.#around.history;
-    return world.now - start >= (script.options.maxHold ?? Infinity);
   }
 
   #checkAbort({ generation, run, end }: Attempt, reason: unknown): void {

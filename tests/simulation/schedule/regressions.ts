@@ -99,6 +99,27 @@ export const fleetRegressions: readonly Regression[] = [
     },
   },
   {
+    title: 'a catch-up does not begin so late that a server whose clock is ahead reports its run',
+    script: {
+      ...fleet,
+      seed: -13,
+      store: { ...fleet.store, ordered: false, knowsLife: false },
+      clocks: [400, 0],
+      steps: [
+        { after: 4_693, server: 0, action: { do: 'stop', ms: 56_707, wait: 0 } },
+        { after: 0, server: 1, action: { do: 'stop', ms: 56_707, wait: 0 } },
+      ],
+    },
+  },
+  {
+    title: 'a body that blocks its process beyond maxHold, and then returns, has succeeded',
+    script: {
+      ...fleet,
+      options: { ttl: 3_000, maxHold: 2_000 },
+      bodies: [{ ms: 2_001, end: 'blocks', onAbort: 'ignores' }],
+    },
+  },
+  {
     title: 'three deaths end a run, also on a server that has stood by from the start',
     script: { ...fleet, clocks: [0, 0, 0, 0], bodies: [deadly, deadly, deadly] },
   },
