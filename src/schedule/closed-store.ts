@@ -11,18 +11,26 @@ import { reportError } from './report.js';
 export function watchForClose(plan: Plan): void {
   const { closing } = plan.session.internals;
   if (!closing) return;
-  const stopListening = onAbort(closing, () => stopOnClosedStore(plan));
-  onAbort(plan.shutdown.stopping, stopListening);
+  const stopListening = onAbort(closing, () => {
+    stopListening();
+    stopOnClosedStore(plan);
+  });
+  // A body may still be running in the grace period of a stop.
+  onAbort(plan.shutdown.stopping, () => void plan.shutdown.idle().then(stopListening));
 }
 
 export function stopOnClosedStore(plan: Plan): void {
   const { name, shutdown, terms } = plan;
-  if (shutdown.stopping.aborted) return;
+  // `close` waits for one timeout. The rest of it is for recording the stop and releasing the lock.
+  const graceMs = 0.8 * terms.timeout;
+  if (shutdown.stopping.aborted) {
+    void shutdown.stop(graceMs);
+    return;
+  }
   const error = new StoreError(
     `The ${jobNamed(name)} has ended, since its store has been closed. Stop a job before you close its store, and do not open that store with "await using" if the job is to outlast the block`,
     { lock: name, operation: 'acquire', cause: storeClosed() },
   );
-  // `close` waits for one timeout. The rest of it is for recording the stop and releasing the lock.
-  void shutdown.stop(0.8 * terms.timeout, error);
+  void shutdown.stop(graceMs, error);
   void reportError(plan, error);
 }

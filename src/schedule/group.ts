@@ -48,7 +48,7 @@ export async function enterGroup(
  * the run, even if no other server is left that was waiting for it.
  */
 export function recordQueued(plan: Plan, run: DueRun): void {
-  const isQueued = run.part === 'due' || run.isCatchUp || run.records.isQueued;
+  const isQueued = run.part === 'due' || run.records.isQueued;
   if (plan.group && isQueued) plan.shutdown.track(writeThroughOutages(plan, run));
 }
 

@@ -133,7 +133,7 @@ export async function runAttempt(
   } catch (error) {
     if (!progress.isCounted) throw error;
     if (progress.hasSucceeded) return { outcome: 'unrecorded', error };
-    if (saysCommitInDoubt(error)) return { outcome: 'in doubt', error };
+    if (!failure && saysCommitInDoubt(error)) return { outcome: 'in doubt', error };
     const ending = await fail(error);
     return { ...ending, isDone: progress.recordsItself && (await records.isCommitted()) };
   }

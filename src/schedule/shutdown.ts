@@ -56,8 +56,13 @@ export class Shutdown {
     const deadline = new Alarm(abort, 'awaited');
     if (wait > 0) deadline.setIn(wait);
     else abort();
-    while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);
+    if (this.#tasks.size > 0) await this.idle();
     deadline.cancel();
     allowClose?.();
+  }
+
+  /** Resolves when all tasks have ended, including those that begin meanwhile. */
+  async idle(): Promise<void> {
+    while (this.#tasks.size > 0) await Promise.allSettled(this.#tasks);
   }
 }

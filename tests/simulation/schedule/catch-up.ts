@@ -39,7 +39,8 @@ export function checkCaughtUp(history: History, run: Run): void {
   const began = history.recordedAt(run, 1, 'began');
   const end = run.due + timetable.interval - history.skew;
   for (const generation of history.generations) {
-    if (generation.startWall < run.wall) continue;
+    // With an explicit `catchUp` that covers the run, the job counts as having been there at the due time.
+    if (generation.startWall - run.wall < (options.catchUp ?? 0)) continue;
     const by = afterCalm(history, run, generation.start, takeoverTime(history, 0));
     if (began <= by || by >= Math.min(end, servedUntil(generation), history.world.now)) continue;
     const details = `${named(run)}, not by ${generation.member.process.name}`;
@@ -81,14 +82,9 @@ function isCoveredByDefault({ script }: History, run: Run, { startWall }: Genera
   return catchUp === undefined && attempts !== 1 && startWall - run.wall <= defaultCatchUp;
 }
 
-/**
- * A server whose clock is behind can take an older run for the latest. If its clock was set back, or the store has lost
- * its data, that run has no marker.
- */
+/** A server whose clock is set back can take an older run for the latest, and the store can lose the marker of a run. */
 function mayHaveExisted(history: History, run: Run): boolean {
-  const isUnmarked =
-    history.had(['set clock'], 0) || (history.skew > 0 && history.had(['data loss'], 0));
-  return run.due >= firstDue || isUnmarked;
+  return run.due >= firstDue || history.had(['set clock', 'data loss'], 0);
 }
 
 /** Whether the store must know the job: a process had it for two calm seconds before the due time, and no data was lost. */

@@ -196,6 +196,24 @@ describe('with many jobs', () => {
     assert.deepEqual([begun.length, reports], [250, []]);
   });
 
+  test('long bodies hold up no other catch-up', async () => {
+    const { begun } = await restarted(150, () => pause(hour));
+    await until(2 * minute);
+    assert.equal(begun.length, 150);
+  });
+
+  test('the limit still holds after an outage', async () => {
+    const { begun } = await restarted(250, () => {});
+    await until(11_000);
+    shared.isDown = true;
+    await until(2 * minute);
+    shared.isDown = false;
+    await until(2 * minute + 55_000);
+    assert.equal(begun.length, 100);
+    await until(6 * minute);
+    assert.equal(begun.length, 250);
+  });
+
   test('a catch-up that finds no room in time is reported', async () => {
     const { begun, reports } = await restarted(150, () => {}, { pattern: '* * * * *' });
     await until(3 * minute);
@@ -219,10 +237,14 @@ describe('with many jobs', () => {
 });
 
 describe('job.run in a process that is catching up', () => {
-  for (const setUp of [0, 2_000]) {
-    test(`is not refused ${setUp} ms after the start, and stands in for the run`, async () => {
+  for (const [setUp, concurrency] of [
+    [0],
+    [2_000],
+    [2_000, { group: 'imports', limit: 1 }],
+  ] as const) {
+    test(`is not refused ${setUp} ms after the start${concurrency ? ' in a group' : ''}, and stands in for the run`, async () => {
       await downBetween(-500, minute);
-      const job = server(undefined, daily);
+      const job = server(undefined, { ...daily, concurrency });
       await clock.advance(setUp);
       for (const _ of 'ab') assert.equal((await clock.passing(job.run())).ran, true);
       await until(hour);

@@ -120,13 +120,18 @@ for (const isStopped of [false, true]) {
   });
 }
 
-for (const timeout of [500, 5_000]) {
-  test(`close aborts a long body in time to record its stop, with a timeout of ${timeout} ms`, async () => {
+for (const [timeout, isStopped] of [
+  [500, false],
+  [5_000, false],
+  [5_000, true],
+] as const) {
+  test(`close aborts the long body of a ${isStopped ? 'stopped ' : ''}job in time to record its stop, with a timeout of ${timeout} ms`, async () => {
     const store = await openStore('memory:', { timeout });
     const failures: unknown[] = [];
     const unsubscribe = subscribe('store-error', ({ error }) => void failures.push(error));
-    server(working(hour), { store });
+    const job = server(working(hour), { store });
     await until(1_000);
+    if (isStopped) void job.stop();
     await clock.passing(store.close());
     await until(minute);
     unsubscribe();
