@@ -135,13 +135,15 @@ export const fleetRegressions: readonly Regression[] = [
       ],
     },
   },
-  // With about half of all seeds, the new process looks at the lock between its expiry and the next grant.
+  // With about half of all seeds, the new process looks at the lock between its expiry and the next grant. With
+  // `attempts: 1`, it does not catch the run up itself.
   ...[1, 2, 3, 4, 5, 6, 7, 8].map(
     (seed): Regression => ({
       title: `a new process does not report a run whose lock has just expired while another waits for it, seed ${seed}`,
       script: {
         ...fleet,
         seed,
+        options: { ttl: 3_000, attempts: 1 },
         timetable: { pattern: '10s', interval: 10_000 },
         store: { ...fleet.store, ordered: false, knowsLife: false, latency: 2 },
         clocks: [0, 0],
