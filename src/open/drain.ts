@@ -22,10 +22,7 @@ export class Drain {
 
   /** Aborts `closing`. Returns a promise for the end of all work, or undefined if there is none. */
   begin(): Promise<void> | undefined {
-    // A listener may add work, and end it at once.
-    const end = this.delayClose();
     this.#closing.abort();
-    end();
     return this.#pending > 0 ? this.#drained.promise : undefined;
   }
 }

@@ -133,6 +133,7 @@ export async function runAttempt(
   } catch (error) {
     if (!progress.isCounted) throw error;
     if (progress.hasSucceeded) return { outcome: 'unrecorded', error };
+    // If the body has thrown the error, it is about a nested call of `once`, and not about this run.
     if (!failure && saysCommitInDoubt(error)) return { outcome: 'in doubt', error };
     const ending = await fail(error);
     return { ...ending, isDone: progress.recordsItself && (await records.isCommitted()) };

@@ -8,6 +8,8 @@
  * 2. `scheduled with`, for the timetable: the job exists from now on.
  *
  * A later process that finds the second marker therefore also finds the first, for as long as that run matters.
+ *
+ * Not handled: if the store loses only the first marker, a later process takes that run for a missed one.
  */
 import { clock } from '../base/time/clock.js';
 import { throughBacklog } from './backlog.js';

@@ -56,7 +56,7 @@ export class Shutdown {
     const deadline = new Alarm(abort, 'awaited');
     if (wait > 0) deadline.setIn(wait);
     else abort();
-    if (this.#tasks.size > 0) await this.idle();
+    await this.idle();
     deadline.cancel();
     allowClose?.();
   }

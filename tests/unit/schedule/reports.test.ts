@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { periodLock } from '../../../src/base/arguments/names.js';
 import { pause } from '../../../src/base/time/clock.js';
-import type { LockStore } from '../../../src/index.js';
+import { type LockStore, once } from '../../../src/index.js';
 import { historyLife, lastRecord } from '../../../src/schedule/format.js';
 import { cut } from '../../support/scripted-store.js';
 import {
@@ -233,6 +233,14 @@ for (const [title, store, attempts, expected] of [
     assert.deepEqual([runs.length, hasSucceeded], [attempts, attempts === 1]);
   });
 }
+
+test("the doubt of a nested `once` is the body's failure, and is reported once", async () => {
+  const other: LockStore = { ...recording(), releaseAfter: () => Promise.reject(cut) };
+  server(() => once(other, 'nested', period, (_, run) => run.recordIn(async () => {})));
+  await until(10 * minute);
+  assert.deepEqual([outcomes, errors.length], [['failed'], 1]);
+  assert.match(errors.join(), /lock "nested".* may not have been committed/);
+});
 
 test('a stop does not wait for the confirmation of a commit', async () => {
   const job = server(commitsBeforeOutage, { store: recording() });
