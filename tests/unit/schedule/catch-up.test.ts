@@ -7,6 +7,7 @@ import type { LockStore } from '../../../src/index.js';
 import { historyLife, queuedRecord, timetableRecord } from '../../../src/schedule/format.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { MemoryStore } from '../../../src/stores/memory/index.js';
+import { never } from '../../support/scripted-store.js';
 import {
   attempts,
   type Body,
@@ -160,9 +161,9 @@ describe('with many jobs', () => {
   function tenants(
     count: number,
     body: () => unknown,
-    { pattern = daily.pattern, ...options }: Options = {},
+    { pattern = daily.pattern, store: near = connect(), ...options }: Options = {},
   ) {
-    const store = { ...connect(), maxAttemptsInFlight: 2 };
+    const store = { ...near, maxAttemptsInFlight: 2 };
     const [begun, reports] = [[] as number[], [] as unknown[]];
     const work: Body = (_, { time }) => {
       if (+time === five) begun.push(elapsed());
@@ -212,6 +213,21 @@ describe('with many jobs', () => {
     assert.equal(begun.length, 100);
     await until(6 * minute);
     assert.equal(begun.length, 250);
+  });
+
+  test('jobs whose requests hang do not starve the catch-ups of the others', async () => {
+    const near = connect();
+    // From just after the audits on, the store answers nothing about every eighth job.
+    const hangs = (name: string) =>
+      elapsed() > 13_000 && Number(/tenant (\d+)/.exec(name)?.[1]) % 8 === 0;
+    const store: LockStore = {
+      acquire: (name, ...rest) => (hangs(name) ? never : near.acquire(name, ...rest)),
+      extend: (name, ...rest) => (hangs(name) ? never : near.extend(name, ...rest)),
+      release: (name, ...rest) => (hangs(name) ? never : near.release(name, ...rest)),
+    };
+    const { begun } = await restarted(400, () => {}, { store });
+    await until(10 * minute);
+    assert.equal(begun.length, 350);
   });
 
   test('a catch-up that finds no room in time is reported', async () => {
