@@ -1,20 +1,18 @@
 /** Tells a refusal that will be the same tomorrow from an outage. */
-import { causesOf, reasonOf } from '../base/errors/errors.js';
+import { causesOf, reasonOf, refusalOf } from '../base/errors/errors.js';
 import { faultOf } from '../base/errors/set-up.js';
 import * as mysql from '../stores/mysql/errors.js';
 import * as postgres from '../stores/postgres/errors.js';
 import { briefly, type Finding, finding } from './findings.js';
 import { readOnly, tableMissing } from './servers/reading.js';
 
-/** Redis has no codes for its errors, and neither have the errors that the stores themselves raise. */
+/** The refusals of servers whose errors have no codes, or too many. */
 const lastingMessages = [
   /NOPERM|no permissions|executing the script can't|unknown command|CROSSSLOT/, // Redis
   /not authorized|not allowed to do action/, // MongoDB, DynamoDB
   /requires authentication|failed validation|is a view/, // MongoDB
-  /needs the partition key/, // DynamoDB
   /permission denied/, // etcd, files
-  /must be a directory|belongs to user \d|^EROFS/, // files
-  /run with -C/, // Memcached
+  /^EROFS/, // files
 ];
 
 /** No database, an unknown column, missing privileges, a column without a default, and values that do not fit. */
@@ -42,13 +40,13 @@ export function findingForSetUp(error: unknown): Finding | undefined {
  */
 export function findingForRefusal(error: unknown): Finding | undefined {
   const { cause } = Object(error);
+  // The store's own message has the whole definition of the table.
+  if (refusalOf(cause) === 'table-missing') return tableMissing('for the locks');
   const ofSetUp = findingForSetUp(cause);
   if (ofSetUp) return ofSetUp;
   const has = (test: (each: unknown) => boolean) => [...causesOf(cause)].some(test);
   const reason = briefly(cause);
   if (has(isReadOnly)) return readOnly(reason);
-  if (has((each) => /^there is no table/.test(reasonOf(each))))
-    return tableMissing('for the locks');
   if (has((each) => /^MOVED \d/.test(reasonOf(each)))) return clusterNode();
   const isSql = has(isLastingInSql);
   if (!isSql && !has((each) => lastingMessages.some((message) => message.test(reasonOf(each)))))

@@ -2,6 +2,7 @@
  * The errors of Dlock. Callers tell them apart by `code` or by `instanceof`, which works even if a process has loaded
  * both the ESM and the CommonJS copy of this package.
  */
+import { faultOf, type SetUpFault } from './set-up.js';
 import { shown } from './shown.js';
 
 /** The details of an error of Dlock. */
@@ -64,14 +65,24 @@ export function markClosed(error: Error): Error {
   return Object.defineProperty(error, closedMark, { value: true });
 }
 
-/** Whether an error or one of its causes has that mark. It ignores `errors`, since a quorum outlasts a closed member. */
+/** Whether an error or one of its causes has that mark. */
 export function saysClosed(error: unknown): boolean {
+  return findInChain(error, (each) => closedMark in Object(each)) ?? false;
+}
+
+/** Why the store has refused its set-up, according to an error or one of its causes. */
+export function refusalOf(error: unknown): SetUpFault | undefined {
+  return findInChain(error, faultOf);
+}
+
+/** The first truthy result for an error and its causes. It ignores `errors`, since a quorum outlasts a failed member. */
+function findInChain<T>(error: unknown, read: (each: unknown) => T): T | undefined {
   const chain = new Set([error]);
   try {
     for (const each of chain) chain.add(Object(each).cause);
-    return [...chain].some((each) => closedMark in Object(each));
+    return [...chain].map(read).find(Boolean);
   } catch {
-    return false; // a getter has thrown
+    return undefined; // a getter has thrown
   }
 }
 
@@ -91,12 +102,19 @@ export class StoreError extends DlockError {
 
   /** What the store was asked to do: `acquire`, `extend` or `release`. */
   readonly operation: Operation;
+  /**
+   * Present if the store has refused its set-up, so that a retry does not help. It is a code of `checkStore`, such as
+   * `eviction`, `uncommitted` or `table-missing`. Absent in an outage.
+   */
+  declare readonly refusal?: string;
 
   /** Creates the error for a request to a store that has failed. Its code is `ERR_DLOCK_STORE`. */
   constructor(message: string, options: DlockErrorOptions & { readonly operation: Operation }) {
     const { operation, ...rest } = options;
     super('ERR_DLOCK_STORE', message, rest);
     this.operation = operation;
+    const refusal = refusalOf(options.cause);
+    if (refusal) this.refusal = refusal;
   }
 }
 

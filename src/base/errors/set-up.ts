@@ -1,8 +1,14 @@
 /** Marks the errors by which a store refuses an unsafe set-up. Their messages name the cause and the remedy. */
 
-/** The code under which `checkStore` reports the refusal. */
+/** The value of `StoreError.refusal`, and the code under which `checkStore` reports the refusal. */
 export type SetUpFault =
-  'eviction' | 'locks-fail' | 'table-definition' | 'table-missing' | 'uncommitted';
+  | 'eviction'
+  | 'locks-fail'
+  | 'no-compare-and-swap'
+  | 'several-servers'
+  | 'table-definition'
+  | 'table-missing'
+  | 'uncommitted';
 
 /** All copies of this package share the symbol. */
 const mark = Symbol.for('dlock-js.refused');

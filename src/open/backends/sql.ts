@@ -1,5 +1,7 @@
 /** The pool of a store on an SQL database. It creates the table of the locks whenever a statement misses it. */
+
 import { reasonOf } from '../../base/errors/errors.js';
+import { refusedSetUp } from '../../base/errors/set-up.js';
 import { connectTimeoutFor, type PooledConnection } from '../../stores/shared/pool/connection.js';
 import { Pool } from '../../stores/shared/pool/index.js';
 import { sqlSizes } from '../../stores/shared/pool/settings.js';
@@ -63,10 +65,11 @@ async function createTable(connection: SqlConnection, statement: string): Promis
     await connection.createTable(statement);
   } catch (cause) {
     if (cause instanceof MissingTable) throw cause;
-    throw new MissingTable(
+    const error = new MissingTable(
       `the table of the locks is missing, and could not be created (${reasonOf(cause)}); create it by: ${oneLine(statement)}`,
       { cause },
     );
+    throw connection.judge?.(cause) === 'broken' ? error : refusedSetUp('table-missing', error);
   }
 }
 

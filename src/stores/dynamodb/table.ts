@@ -1,4 +1,5 @@
 /** Reads and writes the table of the locks, through the clients of the AWS SDK. */
+import { refusedSetUp } from '../../base/errors/set-up.js';
 import { abortAfter } from '../shared/abort-after.js';
 import { unexpected } from '../shared/replies.js';
 import { checkDynamoClient, type DynamoClient, keepDates, send } from './client.js';
@@ -41,8 +42,11 @@ export class Table {
     const answer = await this.#send('get', input).catch((error) => {
       if (Object(error).name === 'ResourceNotFoundException') {
         error.message = `there is no table ${this.#name} in this region; create it as schema() of dlock-js/dynamodb defines it`;
-      } else if (Object(error).name === 'ValidationException') {
+        throw refusedSetUp('table-missing', error);
+      }
+      if (Object(error).name === 'ValidationException') {
         error.message += `; the table ${this.#name} needs the partition key "name", a string, and no sort key, as schema() of dlock-js/dynamodb defines it`;
+        throw refusedSetUp('table-definition', error);
       }
       throw error;
     });

@@ -1,6 +1,8 @@
 /** Reads the states of the locks in a directory, and changes them by compare-and-swap. */
+
 import { lstat, mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { refusedSetUp } from '../../base/errors/set-up.js';
 import { removeFiles, unlessMissing } from './missing.js';
 import { isRecord } from './record.js';
 import {
@@ -85,13 +87,11 @@ export class States {
     if (this.#isTrusted) return true;
     const found = await unlessMissing(lstat(this.directory));
     if (!found) return false;
-    if (!found.isDirectory()) {
-      throw new Error(`${this.directory} must be a directory, not a link or a file`);
-    }
+    const refused = (fault: string) =>
+      refusedSetUp('locks-fail', new Error(`${this.directory} ${fault}`));
+    if (!found.isDirectory()) throw refused('must be a directory, not a link or a file');
     const user = process.getuid?.() ?? found.uid;
-    if (found.uid !== user) {
-      throw new Error(`${this.directory} belongs to user ${found.uid}, not to ours, ${user}`);
-    }
+    if (found.uid !== user) throw refused(`belongs to user ${found.uid}, not to ours, ${user}`);
     this.#isTrusted = true;
     return true;
   }

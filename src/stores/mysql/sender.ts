@@ -4,6 +4,7 @@
  * A statement waits a second for such a row in MariaDB, and up to 50 in MySQL, and occupies its connection meanwhile.
  * So if a row is likely to be locked, a probe that does not wait goes first.
  */
+import { refusedSetUp } from '../../base/errors/set-up.js';
 import { clock } from '../../base/time/clock.js';
 import type { Query } from '../../store.js';
 import { LockedRows } from '../shared/sql/locked-rows.js';
@@ -69,7 +70,8 @@ export class Sender {
       ? ''
       : `if it is in another database, set the option table to DATABASE.${this.#table}; otherwise `;
     const message = `there is no table ${this.#table}; ${ifElsewhere}create it with\n${schema(this.#table)}`;
-    return Object.assign(new Error(message, { cause }), { errno: noSuchTable });
+    const error = Object.assign(new Error(message, { cause }), { errno: noSuchTable });
+    return refusedSetUp('table-missing', error);
   }
 
   #sendNow({ text, values }: Statement): Promise<unknown> {

@@ -194,6 +194,6 @@ export class Table {
     const error = new Error(`there is no table ${this.#name} on the search_path; ${how}`, {
       cause,
     });
-    return Object.assign(error, { code: noSuchTable });
+    return refusedSetUp('table-missing', Object.assign(error, { code: noSuchTable }));
   }
 }

@@ -1,4 +1,5 @@
 /** Reads the servers from the options of memcache-client. */
+import { refusedSetUp } from '../../../base/errors/set-up.js';
 import { warn } from '../../../base/errors/warnings.js';
 import { checkClient } from '../../shared/clients.js';
 import type { MemcacheClient } from './exchange.js';
@@ -24,9 +25,10 @@ export function checkServers({ options }: MemcacheClient): boolean {
   if (typeof options?.server === 'string') return true;
   const servers = serversOf(options?.server);
   if (servers.some((server) => server !== servers[0])) {
-    throw new TypeError(
+    const error = new TypeError(
       `MemcacheStore needs a client of one server, not ${servers.length}: a QuorumStore takes a store for each`,
     );
+    throw refusedSetUp('several-servers', error);
   }
   return servers.length > 0;
 }

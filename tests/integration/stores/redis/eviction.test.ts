@@ -20,6 +20,7 @@ const beginToEvict = (port: number) =>
   ask(port, 'CONFIG SET maxmemory 50mb maxmemory-policy volatile-lru', 60_000);
 const refusal = {
   code: 'ERR_DLOCK_STORE',
+  refusal: 'eviction',
   message: /maxmemory-policy volatile-lru.* to noeviction.*allowEviction: true.*allowEviction=true/,
 };
 const timeout = 60_000;
@@ -134,6 +135,16 @@ test('a quorum names the policy if too few members are left, and its check names
     named.map(({ code }) => code),
     ['eviction', 'eviction'],
   );
+});
+
+test('a quorum is in an outage, and not refused, if the members that may come back are a majority', async () => {
+  await using sound = await startRedis();
+  const down = await startRedis();
+  await down.stop();
+  await using store = await openStore([evicting.url, down.url, sound.url].join());
+  const error = await tryAcquire(store, 'outage').catch((error) => error);
+  assert.match(error.message, /no majority.*volatile-lru/);
+  assert.equal('refusal' in error, false);
 });
 
 test('the command refuses the server even with --wait, but --status and --break work', async () => {

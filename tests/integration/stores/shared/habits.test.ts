@@ -244,5 +244,5 @@ test('the error for a missing table suggests a qualified name, unless it has one
     [new MysqlStore(mysql.pool, { table: 'mysql.gone' }), /mysql\.gone; create it/],
   ];
   for (const [store, message] of failures)
-    await assert.rejects(store.acquire('import', 'token', 1_000), message);
+    await assert.rejects(tryAcquire(store, 'import'), { message, refusal: 'table-missing' });
 });
