@@ -4,10 +4,13 @@ import { libraryByMarks, libraryOf, type Marks } from '../clients.js';
 /** These are checked first, since some also have the marks of a client that a store accepts. */
 const lookAlikes: Marks = [
   ['Drizzle; pass its $client', 'select', '$with'],
-  ['Kysely; pass a function that calls its executeQuery()', 'selectFrom', 'executeQuery'],
+  ['Kysely; pass the pool of its dialect', 'selectFrom', 'executeQuery'],
   ['TypeORM; pass a function that calls its query()', 'query', 'getRepository'],
   ['Knex; pass a function that calls its raw()', 'raw', 'queryBuilder'],
-  ['Prisma; pass a function that calls its $queryRawUnsafe()', '$queryRawUnsafe'],
+  [
+    'Prisma; pass a pool of its driver, or on PostgreSQL a function that calls its $queryRawUnsafe()',
+    '$queryRawUnsafe',
+  ],
   ['mysql2 that calls back; pass what its .promise() gives', 'query', 'execute', 'promise'],
   ['a cluster of servers', 'query', 'execute', 'of'],
 ];

@@ -210,7 +210,8 @@ test('the error says what to pass instead, or which version is needed', () => {
   const kysely = new Kysely({ dialect: new PostgresDialect({ pool: orm.$client }) });
   for (const [Store, client, advice] of [
     [PostgresStore, orm, /Drizzle; pass its \$client/],
-    [MysqlStore, kysely, /Kysely; pass a function/],
+    [MysqlStore, kysely, /Kysely; pass the pool of its dialect/],
+    [MysqlStore, { $queryRawUnsafe() {} }, /Prisma; pass a pool .* on PostgreSQL a function/],
     [RedisStore, knex({ client: 'pg' }), /not a client of Knex/],
     [IoredisStore, new RedisMock(), /a client of ioredis-mock; see docs\/testing\.md/],
     [RedisStore, { EVAL() {}, send_command() {} }, /needs version 4 or later/],
