@@ -5,6 +5,7 @@
  * stays where it is, and its stores use a duplicate until the client reconnects or is closed.
  */
 import { EventEmitter } from 'node:events';
+import { types } from 'node:util';
 import { defaults } from '../../../base/arguments/defaults.js';
 import { within } from '../../../base/time/time-limit.js';
 import { afterHandshake } from './node-redis-handshake.js';
@@ -71,7 +72,8 @@ class Failover extends EventEmitter {
   }
 
   async #replace(client: Client): Promise<void> {
-    const database = await databaseOf(client);
+    // A Proxy that hides its target may stand for the clients of several tenants, which would all get one duplicate.
+    const database = types.isProxy(client) ? undefined : await databaseOf(client);
     if (database === undefined) {
       // A duplicate might be in another database, where it would grant locks that are held.
       checkCanReconnect(client);

@@ -3,6 +3,7 @@
  * so the store needs a new connection.
  */
 import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
 import { after, describe, test } from 'node:test';
 import { acquire, tryAcquire } from 'dlock-js';
 import { IoredisStore } from 'dlock-js/ioredis';
@@ -191,24 +192,28 @@ describe('the old master becomes a replica', { concurrency: 4 }, () => {
     });
   }
 
-  test('node-redis: the clients behind one Proxy do not share a duplicate', async () => {
-    await using pair = await startPair();
-    await using otherServer = await startPeer();
-    await using first = await connected(clients['node-redis 6'](pair.url));
-    await using second = await connected(clients['node-redis 6'](otherServer.url));
-    let tenant = first.client;
-    const proxy = new Proxy({} as never, {
-      get(_, key) {
-        const value = Reflect.get(tenant, key);
-        return typeof value === 'function' ? value.bind(tenant) : value;
-      },
+  for (const hidesClient of [false, true]) {
+    test(`node-redis: the clients behind one Proxy do not share a duplicate${hidesClient ? ', also if it wraps results' : ''}`, async () => {
+      await using pair = await startPair();
+      await using otherServer = await startPeer();
+      await using first = await connected(clients['node-redis 6'](pair.url));
+      await using second = await connected(clients['node-redis 6'](otherServer.url));
+      let tenant = first.client;
+      const wrap = (value: unknown) =>
+        hidesClient && value instanceof EventEmitter ? new Proxy(value, { get: member }) : value;
+      const member = (target: object, key: PropertyKey): unknown => {
+        const value = Reflect.get(target, key);
+        if (typeof value !== 'function') return wrap(value);
+        return (...args: unknown[]) => wrap(value.apply(target, args));
+      };
+      const proxy = new Proxy({} as never, { get: (_, key) => member(tenant, key) });
+      await second.createStore().acquire('import', thief, 120_000);
+      await pair.failOver();
+      assert.ok(await isFree(new RedisStore(proxy), 'import'));
+      tenant = second.client;
+      assert.equal(await tryAcquire(new RedisStore(proxy), 'import'), null);
     });
-    await second.createStore().acquire('import', thief, 120_000);
-    await pair.failOver();
-    assert.ok(await isFree(new RedisStore(proxy), 'import'));
-    tenant = second.client;
-    assert.equal(await tryAcquire(new RedisStore(proxy), 'import'), null);
-  });
+  }
 
   test('node-redis: if the server does not name the database, the client itself reconnects', async () => {
     await using pair = await startPair();
