@@ -4,6 +4,7 @@
 
 import { lockNamed } from '../../base/arguments/names.js';
 import { reasonOf } from '../../base/errors/errors.js';
+import { refusedSetUp } from '../../base/errors/set-up.js';
 import { abortAfter } from '../shared/abort-after.js';
 import { noTransaction } from '../shared/no-transaction.js';
 import { unexpected } from '../shared/replies.js';
@@ -100,8 +101,16 @@ export class Requests {
     return db ?? s?.db ?? conn?.db;
   }
 
-  /** Updates the document of a lock, or creates it, and resolves to the result. `update` must be idempotent. */
-  async upsert(_id: string, update: object[]): Promise<LockDocument & { now: Date }> {
+  /**
+   * Updates the document of a lock, or creates it, and resolves to the result. `update` must be idempotent.
+   *
+   * @param token the token to which `update` grants the lock if that is free.
+   */
+  async upsert(
+    _id: string,
+    update: object[],
+    token?: string,
+  ): Promise<LockDocument & { now: Date }> {
     const ask = () =>
       this.#write((options) =>
         this.#collection.findOneAndUpdate({ _id }, update, { ...options, ...returnLock }),
@@ -118,9 +127,11 @@ export class Requests {
     if (!('now' in Object(lock))) lock = await ask();
     if (!(Object(lock).now instanceof Date)) throw unexpected(lock);
     if (Object(lock)._id !== _id) {
-      throw new Error(
+      const error = new Error(
         `the collation of the collection cannot tell this lock from ${lockNamed(`${Object(lock)._id}`)}. Give the locks a collection without a collation`,
       );
+      const hasGranted = token !== undefined && Object(lock).token === token;
+      throw refusedSetUp('table-definition', error, hasGranted);
     }
     return lock as LockDocument & { now: Date };
   }

@@ -358,8 +358,16 @@ async function testMongodb(): Promise<void> {
       const handle = (id: string) => once(merging, 'event', id, () => {});
       assert.equal((await handle('evt_aB7')).ran, true);
       for (const id of ['evt_Ab7', 'evt_aB07'])
-        await assert.rejects(handle(id), { name: 'StoreError', message: /without a collation/ });
+        await assert.rejects(handle(id), {
+          refusal: 'table-definition',
+          message: /without a collation/,
+        });
       assert.deepEqual(await handle('evt_aB7'), { ran: false, reason: 'done' });
+      assert.equal(await settled(merging, { wait: '20s' }), true, 'no release is retried');
+      await (await acquire(merging, 'job')).release();
+      await assert.rejects(acquire(merging, 'JOB'), /without a collation/);
+      await settled(merging);
+      assert.ok(await (await acquire(merging, 'job', { wait: 0 })).release(), 'no orphan is left');
     });
 
     test('once: a run that has lost its lease is not recorded', async () => {
