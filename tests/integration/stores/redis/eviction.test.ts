@@ -68,6 +68,7 @@ test('openStore takes allowEviction as an option, and as a parameter of the URL'
   await using byUrl = await openStore(withValue('true'), { timeout });
   await using other = await openStore('memory:', { allowEviction: true });
   for (const store of [byOption, byUrl, other]) assert.ok(await isFree(store, 'opened'));
+  await assert.rejects(openStore(`${evicting.url}?family=0?allowEviction=true`), /second \?/);
   await assert.rejects(openStore(withValue('yes')), /allowEviction .* one of true, false/);
   await assert.rejects(openStore(evicting.url, { allowEviction: 1 as never }), TypeError);
 });
