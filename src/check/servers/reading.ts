@@ -1,7 +1,7 @@
 /** What the readers in this folder return, and the findings that several of them share. */
 import { clock } from '../../base/time/clock.js';
 import type { Duplicate } from '../../stores/shared/server-access.js';
-import { type Finding, finding, unread, where } from '../findings.js';
+import { type Finding, finding, where } from '../findings.js';
 import type { Subject } from '../subject.js';
 
 /** What the settings of a server and its client say. */
@@ -72,11 +72,6 @@ export function tableMissing(table: string): Finding {
 export function inTransaction(): Finding {
   return finding(
     'uncommitted',
-    "The store's client has a connection with an open transaction, or with autocommit off. There, the store either refuses to take locks, or a rollback gives them a second holder. Give the store a pool of its own.",
+    "The store's client has a connection with an open transaction, or with autocommit off. The store refuses to take locks there. With allowTransaction, a rollback gives them a second holder instead. Give the store a pool of its own.",
   );
-}
-
-export function transactionsUnseen(reason: string): Finding {
-  const remedy = 'Make sure that each one ends first, or give the store a pool of its own.';
-  return unread('whether the store gets connections with an open transaction', reason, remedy);
 }

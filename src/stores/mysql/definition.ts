@@ -1,11 +1,9 @@
 /** Refuses a table on which the statements would succeed with wrong results. A store reads its definition only once. */
 import { refusedSetUp } from '../../base/errors/set-up.js';
 import { within } from '../../base/time/time-limit.js';
-import { uncommitted } from '../shared/sql/uncommitted.js';
 import { isUnsupported } from './errors.js';
 import { valuesOf } from './results.js';
 import { quoted } from './statements.js';
-import { endEachTransaction } from './transactions.js';
 
 const faults: Partial<Record<string, string>> = {
   key: 'has no primary or unique key on id alone, so every caller would get the lock. Make id its primary key',
@@ -13,6 +11,9 @@ const faults: Partial<Record<string, string>> = {
     "has an AUTO_INCREMENT column, whose value would replace the store's results. Drop that column",
   trigger: "has a trigger on UPDATE, which would hide the store's results. Drop that trigger",
 };
+
+const noAutocommit =
+  "the store's connection has autocommit off, so its statements stay in an open transaction, whose rollback could give the lock a second holder. Turn autocommit on, or give the store a pool of its own";
 
 /** The condition that finds a table in `information_schema`. Its name has no characters that need escaping. */
 export function isTable(table: string, ofSchema = 'TABLE_SCHEMA', ofName = 'TABLE_NAME'): string {
@@ -70,7 +71,7 @@ export class Definition {
     });
     const hasRows = Array.isArray(Object(answer).rows ?? answer);
     const [found = ''] = hasRows ? valuesOf(answer) : [];
-    if (found === 'autocommit') throw uncommitted(endEachTransaction);
+    if (found === 'autocommit') throw refusedSetUp('uncommitted', new Error(noAutocommit));
     const fault = faults[found];
     if (fault)
       throw refusedSetUp('table-definition', new Error(`the table ${this.#table} ${fault}`));

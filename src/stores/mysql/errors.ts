@@ -31,7 +31,6 @@ export const isDenied = (error: unknown) => errnoOf(error) === denied;
 export const isTableMissing = (error: unknown) => errnoOf(error) === noSuchTable;
 export const lacksColumn = (error: unknown) => unusableColumn.includes(errnoOf(error));
 export const isUnsupported = (error: unknown) => unsupported.includes(errnoOf(error));
-export const lacksSavepoint = (error: unknown) => errnoOf(error) === 1305;
 export const isReadOnly = (error: unknown) => readOnly.includes(errnoOf(error));
 
 /** Whether a statement is not allowed in a transaction. Some wrappers keep only a message, with the number or with the server's text. */
@@ -39,6 +38,11 @@ export function isRefusedInTransaction(error: unknown): boolean {
   return (
     errnoOf(error) === 1568 || /\b1568\b|while a transaction is in progress/.test(reasonOf(error))
   );
+}
+
+/** Whether a savepoint does not exist. The message counts for the same reason as in `isRefusedInTransaction`. */
+export function lacksSavepoint(error: unknown): boolean {
+  return errnoOf(error) === 1305 || /\b1305\b|SAVEPOINT .*does not exist/.test(reasonOf(error));
 }
 
 /** Whether the error is about a row or the table, so that a new connection would not help. */

@@ -1,7 +1,7 @@
 /** Finds out whether statements run in an open transaction. */
 import type { Query } from '../../store.js';
 import { keepOutOfTransactions, uncommitted } from '../shared/sql/uncommitted.js';
-import { isRefusedInTransaction, lacksSavepoint } from './errors.js';
+import { isRefusedInTransaction, isUnsupported, lacksSavepoint } from './errors.js';
 import { statusOf } from './results.js';
 
 /** Does nothing, but its result has the server's status. */
@@ -13,7 +13,7 @@ export const endEachTransaction =
 /** The flags of the server's status. */
 const [inTransaction, autocommit] = [1, 2];
 
-export const hasAutocommit = (status: unknown) => (Number(status) & autocommit) !== 0;
+const hasAutocommit = (status: unknown) => (Number(status) & autocommit) !== 0;
 
 /** Whether a write stays uncommitted in a session with this status. False if the status is unknown. */
 export function isUncommitted(status: unknown): boolean {
@@ -21,38 +21,62 @@ export function isUncommitted(status: unknown): boolean {
 }
 
 /**
- * Sets a savepoint, and looks for it with the next statement. Resolves to `open` if one transaction has lasted from one
- * to the other, `none` if the server has shown that there is no transaction, and `ended` otherwise.
+ * Whether `query` sends its statements in one open transaction. It sets a savepoint, and looks for it with the next
+ * statement. Proxies such as Vitess pass these on or know the answer, but they acknowledge SET TRANSACTION unseen.
  */
-export async function transactionOf(query: Query): Promise<'open' | 'none' | 'ended'> {
+export async function hasOpenTransaction(query: Query): Promise<boolean> {
   try {
     const status = statusOf(await query('SAVEPOINT dlock', []));
-    if (status !== undefined && !isUncommitted(status)) return 'none';
+    if (status !== undefined && !isUncommitted(status)) return false;
   } catch {
     // MySQL cannot prepare that statement, as `execute` does.
-    return (await isInTransaction(query)) ? 'open' : 'none';
+    return isInTransaction(query);
   }
   try {
     await query('RELEASE SAVEPOINT dlock', []);
-    return 'open';
+    return true;
   } catch (error) {
-    if (lacksSavepoint(error)) return 'ended';
+    if (lacksSavepoint(error)) return false;
     throw error;
   }
 }
 
 /**
- * Rejects if a query function has brought this answer from an open transaction. The function may wrap each statement in a
- * transaction of its own, though, since it has then committed the statement before it answers.
+ * Rejects if a query function has brought this answer from a transaction. Even if that has been committed since, a further
+ * statement could not tell: a busy pool sends it over another connection.
+ *
+ * Not handled: if the answer lacks the status, as with Kysely, the store has only such statements. They find a function
+ * that joins its caller's transaction, but can miss a leaked one in a busy pool.
  */
 export async function confirmCommit(query: Query, answer: unknown): Promise<void> {
   const status = statusOf(answer);
-  // The results of some clients, such as Kysely, lack the status. A proxy that does not know the statement passes.
-  const isOpen =
-    status === undefined ? await isInTransaction(query).catch(() => false) : isUncommitted(status);
-  // With `none`, a pool behind the function has sent the savepoint over another connection than the statement.
-  if (isOpen && (await transactionOf(query)) !== 'ended')
+  if (status === undefined ? await probeTransaction(query) : isUncommitted(status))
     throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
+}
+
+/** How many probes of this process have found a transaction, and so have released a savepoint. */
+let releasedSavepoints = 0;
+
+const maxProbes = 3;
+
+/**
+ * Concurrent probes in one transaction disturb each other: A and B set the savepoint, A releases it, and B misses it.
+ * Distinct names would not help, since a release also removes all later savepoints. So a miss counts only if no other
+ * probe has released a savepoint meanwhile.
+ */
+async function probeTransaction(query: Query): Promise<boolean> {
+  // A proxy that knows neither probe passes.
+  const unlessUnsupported = (error: unknown) =>
+    isUnsupported(error) ? false : Promise.reject(error);
+  for (let probes = 0; probes < maxProbes; probes++) {
+    const releasedBefore = releasedSavepoints;
+    if (await hasOpenTransaction(query).catch(unlessUnsupported)) {
+      releasedSavepoints++;
+      return true;
+    }
+    if (releasedSavepoints === releasedBefore) return false;
+  }
+  return true;
 }
 
 /** The statement fails in a transaction, without ending it. Otherwise it only confirms the default for the next one. */

@@ -1,4 +1,5 @@
 /** How the store sends statements and receives notifications over each supported client. */
+import { warn } from '../../base/errors/warnings.js';
 import { clientShown, type Library } from '../shared/clients.js';
 import { runExclusive } from '../shared/keyed-mutex.js';
 import { deadAfter } from '../shared/pool/connection.js';
@@ -11,12 +12,8 @@ import {
   throughFunction,
   unpooledExecutor,
 } from '../shared/sql/connections.js';
-import {
-  keepOutOfTransactions,
-  uncommitted,
-  uncommittedWarning,
-} from '../shared/sql/uncommitted.js';
-import { endEachTransaction, isInTransaction } from './borrow.js';
+import { keepOutOfTransactions, uncommitted } from '../shared/sql/uncommitted.js';
+import { endEachTransaction, hasCommitted, staysOpen } from './borrow.js';
 import type {
   PGliteClient,
   PgClient,
@@ -27,11 +24,11 @@ import type {
 } from './clients.js';
 import { isReadOnly } from './errors.js';
 import { listenerOfPGlite, listenerOfPg, listenerOfPostgresJs } from './listen-adapters.js';
-import { type PgPool, throughPgPool } from './pg-pool.js';
+import { type PgPool, type PoolOptions, throughPgPool } from './pg-pool.js';
 import { throughPostgresJs } from './postgres-js.js';
 import { type PgSender, preparing } from './prepared.js';
 import type { OpenListener } from './session.js';
-import { joinsTransaction } from './transactions.js';
+import { confirmCommit, joinsTransaction, type PgResult } from './transactions.js';
 
 export interface PostgresAccess extends Access<PostgresQuery> {
   /** Undefined: the client cannot receive notifications, and waiting processes poll. */
@@ -40,30 +37,63 @@ export interface PostgresAccess extends Access<PostgresQuery> {
   readonly usesOneDatabase: boolean;
   /** Whether the client has ever been connected. Absent, or returns undefined, if the client does not tell. */
   isConnected?(): boolean | undefined;
-  /** Rejects if the next statement would join a transaction. Only a query function needs a request for that. */
-  readonly beforeGrant?: () => Promise<void>;
+  /** Absent if the application does not use the client, or the user has set `allowTransaction`. */
+  readonly commitGuard?: CommitGuard;
 }
 
-/**
- * @param timeout the longest wait for one answer, in milliseconds.
- * @param createListener creates the connection for notifications. Default: a connection like those of the client.
- * @param warn is called if the store uses or passes over a connection in a transaction of the application.
- * @throws TypeError for an unsupported client.
- */
+interface CommitGuard {
+  /** Rejects if the next statement would join a transaction. Only a query function needs a request for that. */
+  readonly beforeGrant?: () => Promise<void>;
+  /** Rejects unless the statement with this result is committed. */
+  confirm(result: unknown): Promise<void>;
+}
+
+interface AccessOptions extends Partial<PoolOptions> {
+  readonly timeout: number;
+  /** Creates the connection for notifications. Default: a connection like those of the client. */
+  readonly listener?: (() => PgListener) | undefined;
+}
+
+/** @throws TypeError for an unsupported client. */
 export function accessTo(
   client: PostgresClient | OwnPool<PgSender>,
-  timeout: number,
-  createListener?: () => PgListener,
-  warn = newWarning(),
+  { timeout, listener, allowTransaction = false, warn = warnOnce() }: AccessOptions,
 ): PostgresAccess {
-  const access = accessOf(client, timeout, warn);
-  return Object.assign(access, createListener && { openListener: listenerOfPg(createListener) });
+  const access = accessOf(client, { timeout, allowTransaction, warn });
+  const isGuarded = !allowTransaction && !isOwnPool(client);
+  return Object.assign(
+    access,
+    listener && { openListener: listenerOfPg(listener) },
+    isGuarded && { commitGuard: commitGuardOf(access) },
+  );
+}
+
+function commitGuardOf({ query, usesOneDatabase }: PostgresAccess): CommitGuard {
+  const isFunction = !usesOneDatabase;
+  if (!isFunction) return { confirm: (result) => confirmCommit(query, result, endEachTransaction) };
+  return {
+    async beforeGrant() {
+      if (await joinsTransaction(query)) throw uncommitted(keepOutOfTransactions);
+    },
+    confirm: (result) => confirmCommit(query, result, keepOutOfTransactions),
+  };
+}
+
+function warnOnce(): () => void {
+  let hasWarned = false;
+  return () => {
+    if (hasWarned) return;
+    hasWarned = true;
+    warn(
+      `PostgresStore was given a connection with an open transaction, and could not use it. Its requests fail whenever the pool has no other connection. ${endEachTransaction}`,
+      'DLOCK_UNCOMMITTED',
+    );
+  };
 }
 
 function accessOf(
   client: PostgresClient | OwnPool<PgSender>,
-  timeout: number,
-  warn: () => void,
+  options: PoolOptions,
 ): PostgresAccess {
   if (isOwnPool(client)) {
     const query = preparing((statement) => client.use((each) => each.query(statement)));
@@ -74,14 +104,11 @@ function accessOf(
   }
   const library = sqlLibraryOf(client);
   const accessFor = accesses[library as keyof typeof accesses];
-  if (accessFor) return accessFor(client as never, timeout, warn);
+  if (accessFor) return accessFor(client as never, options);
   if (!library && typeof client === 'function') {
-    const ask = throughFunction(client as PostgresQuery, deadAfter(timeout));
+    const ask = throughFunction(client as PostgresQuery, deadAfter(options.timeout));
     const access = unpooledExecutor(ask, isReadOnly, pool);
-    const beforeGrant = async () => {
-      if (await joinsTransaction(ask)) throw uncommitted(keepOutOfTransactions);
-    };
-    return { ...access, beforeGrant, openListener: undefined, usesOneDatabase: false };
+    return { ...access, openListener: undefined, usesOneDatabase: false };
   }
   throw new TypeError(
     `PostgresStore needs a client of pg, postgres or PGlite, or a function (text, values) that queries, not ${clientShown(client, library)}`,
@@ -90,16 +117,13 @@ function accessOf(
 
 const pool = 'a pool of pg';
 
-const newWarning = () => uncommittedWarning('PostgresStore', endEachTransaction);
-
 const accesses = {
-  pg(client: PgClient, timeout: number, warn: () => void): PostgresAccess {
-    const limit = deadAfter(timeout);
+  pg(client: PgClient, options: PoolOptions): PostgresAccess {
     const pool = client as PgPool;
     // The operator `in` would miss a pool behind a Proxy that creates it on first use.
-    if (!pool.Client) return accessToSingle(client as SinglePgClient, limit, warn);
+    if (!pool.Client) return accessToSingle(client as SinglePgClient, options);
     const openListener = listenerOfPg(() => new pool.Client(pool.options));
-    return Object.assign(throughPgPool(pool, timeout, warn), {
+    return Object.assign(throughPgPool(pool, options), {
       openListener,
       usesOneDatabase: true,
     });
@@ -111,21 +135,15 @@ const accesses = {
       usesOneDatabase: true,
     };
   },
-  pglite(client: PGliteClient, _timeout: number, warn: () => void): PostgresAccess {
+  pglite(client: PGliteClient): PostgresAccess {
     return {
-      async query(text, values) {
-        const result = await client.query(text, values);
-        if (client.isInTransaction?.()) warn();
-        return result;
-      },
+      query: (text, values) => client.query(text, values),
       obstacle: () => undefined,
       openListener: (events) => listenerOfPGlite(client, events),
       usesOneDatabase: true,
     };
   },
-} satisfies Partial<
-  Record<Library, (client: never, timeout: number, warn: () => void) => PostgresAccess>
->;
+} satisfies Partial<Record<Library, (client: never, options: PoolOptions) => PostgresAccess>>;
 
 /** A `Client` of pg, with properties that its types leave out. */
 interface SinglePgClient extends PgClient {
@@ -133,18 +151,20 @@ interface SinglePgClient extends PgClient {
   readonly connectionParameters: unknown;
   /** Whether it has ever been connected. */
   readonly _connected?: boolean;
+  readonly readyForQuery?: boolean;
 }
 
 /**
  * Sends statements through a single client of pg, and never cancels them: by the time a cancel request arrives, the
  * connection may be running a statement of the application.
  */
-function accessToSingle(client: SinglePgClient, limit: number, warn: () => void): PostgresAccess {
+function accessToSingle(client: SinglePgClient, options: PoolOptions): PostgresAccess {
   const Client = client.constructor as PgPool['Client'];
-  const query = preparing(async (statement) => {
-    const result = await client.query({ ...statement, query_timeout: limit });
-    if (isInTransaction(client)) warn();
-    return result;
+  const limit = deadAfter(options.timeout);
+  const query = preparing(async (statement): Promise<PgResult> => {
+    if (!options.allowTransaction && staysOpen(client)) throw uncommitted(endEachTransaction);
+    const { rows } = await client.query({ ...statement, query_timeout: limit });
+    return { rows, isCommitted: hasCommitted(client) };
   });
   // A client of pg warns if it gets a statement while another is in flight.
   const oneAtATime: PostgresQuery = (...statement) =>

@@ -12,10 +12,9 @@ export function isReleased(row: object): true {
   throw unexpected(row);
 }
 
-/** Clients return the same column as a number, as text or as a BigInt, depending on their settings. */
+/** Reads a number that a statement has returned as text. */
 export function numberOf(value: unknown): number {
-  const isInDigits = typeof value === 'bigint' || (typeof value === 'string' && value !== '');
-  const number = isInDigits ? Number(value) : value;
+  const number = typeof value === 'string' && value !== '' ? Number(value) : value;
   if (typeof number === 'number' && Number.isFinite(number)) return number;
   throw unexpected(value);
 }

@@ -48,8 +48,6 @@ export interface PGliteClient {
   listen(channel: string, hear: (payload: string) => void): Promise<() => Promise<unknown>>;
   /** Stops notifications. */
   unlisten?(channel: string, hear: (payload: string) => void): Promise<unknown>;
-  /** Whether a transaction is open. */
-  isInTransaction?(): boolean;
   readonly waitReady: Promise<unknown>;
 }
 

@@ -8,6 +8,7 @@ import { noTransaction, useTheTransaction } from '../shared/no-transaction.js';
 import { LockedRows } from '../shared/sql/locked-rows.js';
 import { columnOf, rowsOf } from '../shared/sql/rows.js';
 import type { PostgresAccess } from './access.js';
+import { booleanColumn } from './answers.js';
 import {
   invalidText,
   isRowLocked,
@@ -33,7 +34,7 @@ import {
 } from './statements.js';
 import { markTransaction } from './transactions.js';
 
-type Access = Pick<PostgresAccess, 'query' | 'beforeGrant'>;
+type Access = Pick<PostgresAccess, 'query' | 'commitGuard'>;
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -57,8 +58,13 @@ type Operation = keyof typeof statements;
 /** The operations that concern no single lock. All others take the key of a lock as their first value. */
 const keyless: readonly Operation[] = ['notify', 'sweep'];
 
-/** The operations that begin or lengthen a lease. */
-const granting: readonly Operation[] = ['acquire', 'acquireQueued', 'extend', 'relay'];
+/** The operations that can begin or lengthen a lease, and whether their row says that they have. */
+const granting: Partial<Record<Operation, (row: Row, values: string[]) => boolean>> = {
+  acquire: (row, [_key, _name, token]) => row.token === token,
+  acquireQueued: (row) => booleanColumn(row.granted),
+  extend: (row) => booleanColumn(row.ours),
+  relay: () => true,
+};
 
 /**
  * How often a rolled-back statement is sent between two pauses. With a pause each time, other statements would keep
@@ -99,17 +105,25 @@ export class Table {
   }
 
   /**
-   * Sends an operation's statement, with `values` as $1, $2 and so on, followed by `lock_timeout`. Repeats the
-   * statement while the server rolls it back, until the time limit.
+   * Sends an operation's statement, with `values` as $1, $2 and so on, followed by `lock_timeout`. Rejects if it has
+   * granted or extended a lease in a transaction that is not committed.
    */
   async run(operation: Operation, ...values: string[]): Promise<readonly Row[]> {
     const end = clock.monotonic() + this.#timeout;
-    const { beforeGrant } = this.#access;
-    if (beforeGrant && granting.includes(operation)) await beforeGrant();
-    const send = this.#sender(operation, values);
+    const isGrant = granting[operation];
+    const guard = isGrant && this.#access.commitGuard;
+    if (guard?.beforeGrant) await guard.beforeGrant();
+    const result = await this.#retryIfRolledBack(this.#sender(operation, values), end);
+    const rows = rowsOf(result) as readonly Row[];
+    if (guard && rows[0] && isGrant(rows[0], values)) await guard.confirm(result);
+    return rows;
+  }
+
+  /** @param end when to give up, by the monotonic clock. */
+  async #retryIfRolledBack(send: () => Promise<unknown>, end: number): Promise<unknown> {
     for (let sends = 1; ; sends++) {
       try {
-        return rowsOf(await this.lockedRows.send(send)) as readonly Row[];
+        return await this.lockedRows.send(send);
       } catch (error) {
         this.#throwUnlessRolledBack(error);
         if (sends >= sendsPerPause) this.#starvedAt = clock.monotonic();

@@ -1,11 +1,58 @@
 /**
- * Asks the server whether a query function sends its statements in an open transaction. One statement cannot tell, since
- * a function may wrap each statement in a transaction of its own, as for row-level security. So a statement makes a
- * setting that ends with its transaction, and the next one looks for it. None of them can fail, which would abort the
- * application's transaction.
+ * Keeps a transaction of the application from undoing a grant:
+ *
+ * 1. The application returns a connection to its pool after BEGIN, or its ORM puts the store's statement into a transaction.
+ * 2. The store's statement runs in that transaction, and reports a grant.
+ * 3. The transaction is rolled back. Another process gets the lock, while the first still has its lease.
+ *
+ * `confirmCommit` prevents that. The probe of `joinsTransaction` only limits the damage. No statement here can fail, which
+ * would abort the application's transaction.
  */
-import { columnOf } from '../shared/sql/rows.js';
+import { throwAfterWrite } from '../../base/errors/set-up.js';
+import { pause } from '../../base/time/clock.js';
+import { columnOf, rowsOf } from '../shared/sql/rows.js';
+import { uncommitted } from '../shared/sql/uncommitted.js';
 import type { PostgresQuery } from './clients.js';
+
+/** The column in which a statement that can grant returns the id of its transaction. */
+export const transactionId = 'CAST(txid_current_if_assigned() AS text) AS xid';
+
+/** The result of a statement that was sent through pg. */
+export interface PgResult {
+  readonly rows: unknown[];
+  /** True if the connection has shown that no transaction is open after the statement. */
+  readonly isCommitted?: boolean;
+}
+
+/** FOR UPDATE makes a proxy that splits reads from writes ask the primary. A replica may not know the id yet. */
+const readStatus = 'SELECT txid_status(CAST(CAST($1 AS text) AS bigint)) AS status FOR UPDATE';
+
+/** The backoff while a transaction is in progress, since its COMMIT may be on the way. */
+const commitDelaysMs = [10, 100];
+
+/**
+ * Rejects unless the transaction of a grant is committed. Every connection gives the same status for a transaction, so
+ * this also works behind a busy pool.
+ *
+ * @param result of a statement that returns {@link transactionId}.
+ */
+export async function confirmCommit(
+  query: PostgresQuery,
+  result: unknown,
+  remedy: string,
+): Promise<void> {
+  if ((result as PgResult).isCommitted) return;
+  const { xid } = Object(rowsOf(result)[0]);
+  const read = async () =>
+    String(columnOf(await query(readStatus, [String(xid)]).catch(throwAfterWrite))[0]);
+  let status = await read();
+  for (const delayMs of commitDelaysMs) {
+    if (status !== 'in progress') break;
+    await pause(delayMs);
+    status = await read();
+  }
+  if (status !== 'committed') throw uncommitted(remedy, true);
+}
 
 /**
  * Equal times show that the statement has begun its own transaction, unless the clock lacks microseconds, as that of
@@ -17,7 +64,14 @@ SELECT CASE WHEN current_setting('dlock.probed', true) = 'marked' THEN 'open'
     AND mod(CAST(extract(microseconds FROM statement_timestamp()) AS int), 1000) <> 0 THEN 'none'
   ELSE set_config('dlock.probed', 'marked', true) END AS state`;
 
-/** Outside a transaction, this takes one request with most clients. */
+/**
+ * Whether a query function sends its statements in an open transaction. A write there would lock the row until that
+ * transaction ends, and so cost the lock's holder its lease.
+ *
+ * One statement cannot tell, since a function may wrap each statement in a transaction of its own, as for row-level
+ * security. So the probe makes a setting that ends with its transaction, and a second probe looks for it. Outside a
+ * transaction, this takes one request with most clients.
+ */
 export async function joinsTransaction(query: PostgresQuery): Promise<boolean> {
   const ask = async () => String(columnOf(await query(probe, []))[0]);
   const first = await ask();

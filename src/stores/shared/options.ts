@@ -75,3 +75,14 @@ export function readOptions(
   must(RangeError, `${owner}`.length <= 100, 'owner', 'have at most 100 characters', owner);
   return { prefix, owner, ...times };
 }
+
+/** Reads a boolean option whose default is false. @throws TypeError for another type, such as the string `'false'`. */
+export function readFlag<Name extends string>(
+  store: string,
+  options: { readonly [Key in Name]?: boolean | undefined } | undefined,
+  name: Name,
+): boolean {
+  const { [name]: value = false } = options ?? ({} as Record<Name, undefined>);
+  requirements(store)(TypeError, typeof value === 'boolean', name, 'be a boolean', value);
+  return value;
+}
