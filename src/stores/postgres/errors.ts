@@ -8,7 +8,7 @@ export const noSuchTable = '42P01';
 /** No unique index fits the ON CONFLICT of a statement. */
 export const noUniqueKey = '42P10';
 
-/** A cast has failed, by which a statement refuses a table without time zones. */
+/** A cast has failed, by which a statement refuses the type of the column `ends`. */
 export const invalidText = '22P02';
 
 /** The server has waited for a locked row, or table, for as long as `lock_timeout` allows. */

@@ -29,6 +29,7 @@ import {
   relay,
   release,
   releaseShared,
+  roundsTimes,
   sweep,
   watch,
 } from './statements.js';
@@ -65,6 +66,18 @@ const granting: Partial<Record<Operation, (row: Row, values: string[]) => boolea
   extend: (row) => booleanColumn(row.ours),
   relay: () => true,
 };
+
+/** The texts by which a statement refuses the type of `ends`, with the cause and the remedy. */
+const typeFaults = [
+  [
+    noTimeZone,
+    'has the type timestamp, so sessions in different time zones would get the same lock. Change its columns ends and awaited to timestamptz',
+  ],
+  [
+    roundsTimes,
+    'rounds its times, so another process could get a lock before its lease ends. Change its columns ends and awaited to timestamptz, without a precision',
+  ],
+] as const;
 
 /**
  * How often a rolled-back statement is sent between two pauses. With a pause each time, other statements would keep
@@ -138,11 +151,8 @@ export class Table {
     if (state === noSuchTable) throw this.#missing(error);
     if (state === noUniqueKey)
       throw this.#unfit('has no unique index on key alone. Make key its primary key', error);
-    if (state === invalidText && reasonOf(error).includes(noTimeZone)) {
-      const fault =
-        'has the type timestamp, so sessions in different time zones would get the same lock. Change its columns ends and awaited to timestamptz';
-      throw this.#unfit(fault, error);
-    }
+    const [, fault] = typeFaults.find(([quoted]) => reasonOf(error).includes(quoted)) ?? [];
+    if (state === invalidText && fault) throw this.#unfit(fault, error);
     if (!rolledBack.has(state)) throw error;
   }
 

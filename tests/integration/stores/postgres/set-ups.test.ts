@@ -101,6 +101,30 @@ describe('a table', { concurrency: 4 }, () => {
     });
   }
 
+  const rounding = 'CREATE DOMAIN seconds AS timestamptz(0)';
+  for (const type of ['timestamptz(0)', 'timestamptz(2)', 'seconds', 'date']) {
+    test(`that rounds its times to ${type} is refused and stays empty, until it is repaired`, async () => {
+      const url = await databaseWith(rounding, schema().replaceAll('timestamptz', type));
+      await using store = await openStore(url);
+      const refusal = { refusal: 'table-definition', message: /rounds.*without a precision/ };
+      await assert.rejects(tryAcquire(store, 'job'), refusal);
+      await assert.rejects(acquire(store, 'job', { limit: 2 }), refusal);
+      assert.deepEqual(await run(url, 'SELECT FROM dlock_locks'), []);
+      await run(url, 'ALTER TABLE dlock_locks ALTER ends TYPE timestamptz(3)');
+      await using _lease = await acquire(store, 'job');
+    });
+  }
+
+  test('may have a further column whose type forbids NULL', async () => {
+    const url = await databaseWith(
+      schema(),
+      'CREATE DOMAIN tenant AS int NOT NULL DEFAULT 1',
+      'ALTER TABLE dlock_locks ADD tenant tenant',
+    );
+    await using store = await openStore(url);
+    await using _lease = await acquire(store, 'job');
+  });
+
   test('without its key is refused with the remedy', async () => {
     await using store = await openStore(await databaseWith(schema().replace('PRIMARY KEY', '')));
     await assert.rejects(tryAcquire(store, 'job'), /Make key its primary key/);
