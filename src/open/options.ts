@@ -2,6 +2,7 @@
 import type { WithDurations } from '../base/arguments/duration.js';
 import { type KeyedStoreOptions, readOptions } from '../stores/shared/options.js';
 import { UsageError } from './errors.js';
+import { checkChoices, type StoreUrl } from './url.js';
 
 /**
  * Options of `openStore`. Only Redis, Memcached, PostgreSQL and etcd take a `prefix`. The URL can name it instead, as
@@ -16,7 +17,7 @@ export interface OpenStoreOptions extends WithDurations<KeyedStoreOptions> {
    */
   maxConnections?: number | undefined;
   /**
-   * Whether to take locks on a Redis that evicts keys when its memory is full. A lock can then get two holders. The
+   * Whether to take locks on a Redis or Memcached that evicts keys when its memory is full. A lock can then get two holders. The
    * URL can say so instead, as in `redis://host?allowEviction=true`. Other stores ignore it. Default: false.
    */
   allowEviction?: boolean | undefined;
@@ -29,6 +30,17 @@ export interface OpenStoreOptions extends WithDurations<KeyedStoreOptions> {
  */
 export function timeoutOf({ timeout }: OpenStoreOptions): number {
   return readOptions('openStore', { timeout }).timeout;
+}
+
+/** Whether the option or the URL allows eviction. @throws UsageError. */
+export function allowsEviction(
+  { scheme, parameters }: StoreUrl,
+  options: OpenStoreOptions,
+): boolean {
+  const allowEviction = parameters.allowEviction?.toLowerCase();
+  const choices = { allowEviction: ['true', 'false'] };
+  checkChoices({ allowEviction }, choices, (name) => `the ${name} of a ${scheme}:// URL`);
+  return allowEviction === 'true' || options.allowEviction === true;
 }
 
 /** @param instead what keeps the locks of two applications apart in this store. */

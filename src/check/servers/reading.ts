@@ -75,3 +75,16 @@ export function inTransaction(): Finding {
     "The store's client has a connection with an open transaction, or with autocommit off. The store refuses to take locks there. With allowTransaction, a rollback gives them a second holder instead. Give the store a pool of its own.",
   );
 }
+
+/** The finding for a server that the store refuses because of eviction, unless the user has accepted that risk. */
+export function evictionFinding(cause: string, remedy: string, allowEviction: boolean): Finding {
+  return allowEviction
+    ? finding(
+        'eviction-allowed',
+        `${cause}. allowEviction accepts that a job can then run twice. ${remedy}.`,
+      )
+    : finding(
+        'eviction',
+        `${cause}. The store refuses it, unless allowEviction is set. ${remedy}.`,
+      );
+}

@@ -92,14 +92,6 @@ export function protocolOf({ parameters }: StoreUrl): { RESP?: 2 } {
 }
 
 /** @throws UsageError. */
-export function allowsEviction({ scheme, parameters }: StoreUrl): boolean {
-  const allowEviction = parameters.allowEviction?.toLowerCase();
-  const choices = { allowEviction: ['true', 'false'] };
-  checkChoices({ allowEviction }, choices, (name) => `the ${name} of a ${scheme}:// URL`);
-  return allowEviction === 'true';
-}
-
-/** @throws UsageError. */
 export function databaseOf({ scheme, address, segments, parameters }: StoreUrl): number {
   if (!('path' in address)) return Number(segments[scheme.endsWith('+sentinel') ? 1 : 0] ?? 0);
   if (!/\D/.test(parameters.db ?? '')) return Number(parameters.db ?? 0);

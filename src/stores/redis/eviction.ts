@@ -1,21 +1,55 @@
-/** Refuses a server that may evict held locks. The script of an attempt reads the policy, so this costs no request. */
-import { trialName } from '../../base/arguments/names.js';
-import { refusedSetUp } from '../../base/errors/set-up.js';
+/**
+ * Refuses a server that may evict held locks.
+ *
+ * The script of an attempt reads the policy with INFO. That costs no request, reaches the lock's own node of a cluster,
+ * and passes twemproxy, which hangs up on a plain INFO. Redis Cloud and Redis Software forbid INFO in scripts, so only
+ * there, the store sends a plain INFO.
+ */
+import { reasonOf } from '../../base/errors/errors.js';
 import { clock } from '../../base/time/clock.js';
-import { doneToken } from '../../base/token-format.js';
+import { CachedReading, evictionRefusal, isExempt, readingTtlMs } from '../shared/eviction.js';
+import type { RedisAccess } from './clients/access.js';
+
+/** What the error of a command says if the user lacks the permission. The words depend on the server and its version. */
+const denials = ['NOPERM', 'no permissions', "script can't run"];
+
+/** What the error of a command says if only clients may send it. */
+export const forbiddenInScripts = 'not allowed from script';
 
 /**
- * Ends the script with `evicts` and the policy, if the server has a limit on its memory and evicts keys. A server that
- * hides its policy passes. A hosted service that hides only `maxmemory` still has a limit.
+ * Ends the script before it changes anything: with `evicts` and the policy if the server evicts keys, and with
+ * `unread` and the error if INFO is denied or forbidden. The rule for the policy is that of {@link evictionPolicyIn}.
  *
  * Needs the argument `checksEviction`, and does nothing if that is empty.
  */
 export const refusingEviction = `
 if checksEviction == '1' then
-  local info = tostring(try('INFO', 'memory'))
+  local reply = try('INFO', 'memory')
+  local info = tostring(type(reply) == 'table' and reply.err or reply)
+  if ${[...denials, forbiddenInScripts].map((words) => `string.find(info, "${words}")`).join(' or ')} then return 'unread ' .. info end
   local policy = not string.find(info, 'maxmemory:0%s') and string.match(info, 'maxmemory_policy:(%S+)')
   if policy and not string.find(string.lower(policy), '^no%-?eviction$') then return 'evicts ' .. policy end
 end`;
+
+/**
+ * Returns the policy in a reply to INFO, if the server has a limit on its memory and evicts keys. A service that hides
+ * `maxmemory` still has a limit. One that hides the policy, too, passes.
+ */
+export function evictionPolicyIn(info: string): string | undefined {
+  const [, policy] = /maxmemory_policy:(\S+)/.exec(info) ?? [];
+  const isSafe = /maxmemory:0\s/.test(info) || /^no-?eviction$/i.test(`${policy}`);
+  return isSafe ? undefined : policy;
+}
+
+export function saysDenied(message: string): boolean {
+  return denials.some((words) => message.includes(words));
+}
+
+const evicts = (policy: string) =>
+  `Redis has maxmemory-policy ${policy}, so it evicts held locks when its memory is full, and a lock can get two holders. Set maxmemory-policy to noeviction, on this server or on a separate one for the locks`;
+
+const infoDenied =
+  'the user may not run INFO, so the store cannot see whether Redis evicts held locks when its memory is full. Give the user the permission +info';
 
 /**
  * Reading the policy takes the server longer than the rest of an attempt. So attempts stop reading it once this many
@@ -23,40 +57,61 @@ end`;
  */
 const enoughLocks = 256;
 
-/** For how many milliseconds that counts. An operator or a failover may change the policy. */
-const forgetAfter = 10_000;
+/** Sends the script of an attempt, with or without the argument `checksEviction`. */
+type SendAttempt = (checksEviction: boolean) => Promise<unknown>;
 
-/** Decides which attempts read the policy, and reads their replies. */
 export class EvictionCheck {
+  readonly #access: RedisAccess;
+  readonly #timeoutMs: number;
   /** The names of the locks whose servers have lately passed. */
   readonly #passed = new Set<string>();
   #forgetAt = -Infinity;
+  /** Set once a script was forbidden to run INFO. */
+  #plainInfo: CachedReading | undefined;
 
-  /**
-   * A record is never refused, since its work has been done. Nor is a lock of `checkStore`, which reports the policy
-   * itself, and must also find the other faults of the server.
-   */
-  isDue(name: string, token: string): boolean {
-    if (token === doneToken || name.startsWith(`${trialName}-`)) return false;
+  constructor(access: RedisAccess, timeoutMs: number) {
+    this.#access = access;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Resolves to the reply to the attempt, or rejects if the server is refused. */
+  attempt(name: string, token: string, send: SendAttempt): Promise<unknown> {
+    if (isExempt(name, token)) return send(false);
+    if (this.#plainInfo) return this.#plainInfo.check()?.then(() => send(false)) ?? send(false);
+    if (!this.#isDue(name)) return send(false);
+    return send(true).then((reply) => {
+      const [, verdict, detail = ''] = /^(evicts|unread) (.*)/.exec(`${reply}`) ?? [];
+      if (!verdict) {
+        if (this.#passed.size < enoughLocks) this.#passed.add(name);
+        return reply;
+      }
+      this.#passed.clear();
+      if (!detail.includes(forbiddenInScripts))
+        throw evictionRefusal(verdict === 'evicts' ? evicts(detail) : infoDenied);
+      this.#plainInfo ??= new CachedReading(() => this.#readPlainInfo(), this.#timeoutMs / 5);
+      return this.attempt(name, token, send);
+    });
+  }
+
+  #isDue(name: string): boolean {
     const time = clock.monotonic();
     if (time >= this.#forgetAt) {
       this.#passed.clear();
-      this.#forgetAt = time + forgetAfter;
+      this.#forgetAt = time + readingTtlMs;
     }
     return this.#passed.size < enoughLocks && !this.#passed.has(name);
   }
 
-  /** Returns the reply to an attempt that has read the policy, or throws if the script has refused the server. */
-  read(name: string, reply: unknown): unknown {
-    const [, policy] = /^evicts (\S+)$/.exec(`${reply}`) ?? [];
-    if (policy) {
-      this.#passed.clear();
-      const error = new Error(
-        `Redis has maxmemory-policy ${policy}, so it evicts held locks when its memory is full, and a lock can get two holders. Set maxmemory-policy to noeviction, on this server or on a separate one for the locks. Or accept the risk: give the store the option allowEviction: true, or add allowEviction=true to the parameters of its URL`,
-      );
-      throw refusedSetUp('eviction', error);
+  async #readPlainInfo(): Promise<string | undefined> {
+    try {
+      const policy = evictionPolicyIn(String(await this.#access.info()));
+      return policy && evicts(policy);
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (saysDenied(reason)) return infoDenied;
+      // The server has no INFO at all.
+      if (/unknown command|unsupported|not (allowed|supported)/i.test(reason)) return undefined;
+      throw error;
     }
-    if (this.#passed.size < enoughLocks) this.#passed.add(name);
-    return reply;
   }
 }

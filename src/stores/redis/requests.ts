@@ -70,7 +70,7 @@ export class Requests {
     this.#extensions = mayBatch ? extensionBatch(sender, scripts.extendScript) : undefined;
     this.#releases = mayBatch ? releaseBatch(sender, scripts.batchReleaseScript) : undefined;
     this.#joinsAttempts = isUnwrapped(access.client);
-    this.#eviction = allowEviction ? undefined : new EvictionCheck();
+    this.#eviction = allowEviction ? undefined : new EvictionCheck(access, timeout);
     this.#breaks = new Breaks(access.onBreak);
     let locks = 0;
     const countLocks = (change: number) => {
@@ -82,7 +82,14 @@ export class Requests {
       mostTogether: access.capacity,
       isSharded: access.topology === 'cluster',
       retryReason: () => (sender.isSlotMoving ? slotIsMoving : undefined),
-      server: (): ServerAccess => ({ kind: 'redis', client: access.client, prefix, sender }),
+      server: (): ServerAccess => ({
+        kind: 'redis',
+        client: access.client,
+        prefix,
+        sender,
+        info: access.info,
+        allowEviction,
+      }),
     };
   }
 
@@ -161,17 +168,18 @@ export class Requests {
     more: string[] = [],
     mayJoin = false,
   ) {
-    const check = this.#eviction?.isDue(name, token) ? this.#eviction : undefined;
-    const args = [token, `${ttl}`, check ? '1' : '', ...more];
-    const sent = this.#outbox.send({
-      lane: 'attempt',
-      token,
-      keys,
-      args,
-      sendAlone: () => this.#sender.send(script, keys, args),
-      batch: mayJoin ? sharingBatch(this.#sender, keys, args.slice(1)) : undefined,
-    });
-    return check ? sent.then((reply) => check.read(name, reply)) : sent;
+    const send = (checksEviction: boolean) => {
+      const args = [token, `${ttl}`, checksEviction ? '1' : '', ...more];
+      return this.#outbox.send({
+        lane: 'attempt',
+        token,
+        keys,
+        args,
+        sendAlone: () => this.#sender.send(script, keys, args),
+        batch: mayJoin ? sharingBatch(this.#sender, keys, args.slice(1)) : undefined,
+      });
+    };
+    return this.#eviction?.attempt(name, token, send) ?? send(false);
   }
 
   async extend(

@@ -33,6 +33,18 @@ export function checkServers({ options }: MemcacheClient): boolean {
   return servers.length > 0;
 }
 
+/** A client that Dlock has created itself. */
+export interface OwnClient extends MemcacheClient {
+  cmd(command: string): Promise<unknown>;
+  shutdown(): void;
+}
+
+/** Creates a client for the same server, with a connection of its own. */
+export function copyOf(client: MemcacheClient, timeoutMs: number): OwnClient {
+  const options = { ...client.options, connectTimeout: timeoutMs, cmdTimeout: timeoutMs };
+  return new (Object(client).constructor)(options);
+}
+
 /** The `host:port` of the client's only server. An IPv6 address has no brackets. */
 export function addressOf({ options }: MemcacheClient): string {
   return `${serversOf(options?.server)[0]}`;

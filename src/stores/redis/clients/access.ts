@@ -25,6 +25,8 @@ export interface RedisAccess {
   readonly evaluate: Evaluate;
   /** Runs a script by its SHA-1. Without this member, every request sends the full text of its script. */
   readonly evaluateDigest?: Evaluate;
+  /** Sends a plain INFO, outside of a script. In a cluster, it reaches any one node. */
+  readonly info: () => Promise<unknown>;
   readonly openSubscriber: OpenSubscriber;
   readonly capacity: Capacity;
   /** How many bytes the client writes in one turn of the event loop. Absent if it has no such limit. */

@@ -23,6 +23,7 @@ export function accessByFunction(send: RedisCommand): RedisAccess {
     client: send,
     evaluate: by('EVAL'),
     evaluateDigest: by('EVALSHA'),
+    info: async () => send('INFO', []),
     openSubscriber() {
       throw new TypeError('A command function cannot subscribe');
     },

@@ -69,6 +69,8 @@ export class GlideStore extends RedisStore {
       // No EVALSHA: GLIDE is no faster with it, and prints a warning for each script that the server does not know.
       evaluate: (script, keys, args) =>
         send(client, ['EVAL', script, `${keys.length}`, ...keys, ...args], keys[0]),
+      // Without a route, a cluster would return the replies of all its nodes.
+      info: async () => Object(client).customCommand(['INFO'], { route: 'randomNode' }),
       openSubscriber: (events) => {
         if (!listener) throw new TypeError('GlideStore has no listener');
         return openInbox(listener, events);

@@ -82,6 +82,7 @@ export class IoredisStore extends RedisStore {
       client,
       evaluate: evaluateBy('eval'),
       evaluateDigest: evaluateBy('evalsha'),
+      info: async () => Object(client).info(),
       openSubscriber: (events: SubscriberEvents) => createSubscriber(client, events),
       reconnect: async () => reconnect(client as unknown as Reconnecting),
       watchForResend: () => watchForResend(client),

@@ -34,8 +34,8 @@ export interface RedisClient {
   getSentinelNode?(): unknown;
 }
 
-/** What the store also needs from a cluster of node-redis 4. */
-interface Cluster4 extends RedisClient {
+/** What the store also needs from a cluster. */
+interface Cluster extends RedisClient {
   sendCommand(firstKey: string | undefined, isReadOnly: boolean, words: string[]): Promise<unknown>;
 }
 
@@ -45,6 +45,7 @@ export function accessToNodeRedis(client: RedisClient): RedisAccess {
   return {
     client,
     ...evaluatorsOf(client),
+    info: () => sendInfo(client),
     openSubscriber: (events) => openSubscriber(client, events),
     onBreak: (callback) => onBreak(client, callback),
     isConnected,
@@ -55,6 +56,11 @@ export function accessToNodeRedis(client: RedisClient): RedisAccess {
     ...(!isPool(client) && { bytesPerTurn: () => bytesPerTurnOf(client) }),
     topology: topologyOf(client),
   };
+}
+
+async function sendInfo(client: RedisClient): Promise<unknown> {
+  if (client.getMasters) return (client as Cluster).sendCommand(undefined, false, ['INFO']);
+  return Object(failoverOf(client).substitute ?? client).info();
 }
 
 /** A cluster or a pool does not tell when it has reconnected, but only when it has lost a connection. */
@@ -94,8 +100,7 @@ type Evaluators = Pick<RedisAccess, 'evaluate' | 'evaluateDigest'>;
  * limit is turned off. While disconnected, the limit stays on, or the client would send stale commands much later.
  */
 function evaluatorsOf(client: RedisClient): Evaluators {
-  if (client.getMasters && !client.withCommandOptions)
-    return cluster4Evaluators(client as Cluster4);
+  if (client.getMasters && !client.withCommandOptions) return cluster4Evaluators(client as Cluster);
   const unlimited = client.withCommandOptions?.({ timeout: 0 }) ?? client;
   const failover = failoverOf(client);
   const by =
@@ -178,7 +183,7 @@ async function throughSentinel(
  * redirections, and may give up before it finds the right node (issue 2811 of node-redis). `sendCommand` takes the key
  * explicitly.
  */
-function cluster4Evaluators(client: Cluster4): Evaluators {
+function cluster4Evaluators(client: Cluster): Evaluators {
   const by =
     (command: string): Evaluate =>
     (script, keys, args) =>
