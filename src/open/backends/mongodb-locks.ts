@@ -7,10 +7,11 @@ import type { Collection, Db, MongoClient } from 'mongodb';
 import { clock } from '../../base/time/clock.js';
 import type { MongoCollection } from '../../stores/mongodb/index.js';
 import { abortAfter } from '../../stores/shared/abort-after.js';
-import type { PooledConnection } from '../../stores/shared/pool/connection.js';
+import { graceOf, type PooledConnection } from '../../stores/shared/pool/connection.js';
 import { Pool } from '../../stores/shared/pool/index.js';
 import { generousSizes } from '../../stores/shared/pool/settings.js';
 import type { Probe } from '../backend.js';
+import { LoginWindow } from './mongodb-logins.js';
 
 /** MongoDB's code for a server that is not the primary. */
 const notWritablePrimary = 10107;
@@ -26,6 +27,7 @@ export class MongoLocks implements MongoCollection, Probe {
   readonly db: Db;
   readonly #collection: MongoCollection;
   readonly #connectTimeout: number;
+  readonly #logins: LoginWindow;
   readonly #pool: Pool<PooledConnection>;
   /** The last try for a second connection. `until` is by the monotonic clock. */
   #spare: { readonly opened: Promise<void>; readonly until: number } | undefined;
@@ -39,10 +41,11 @@ export class MongoLocks implements MongoCollection, Probe {
     this.db = client.db(collection.dbName);
     this.#collection = collection;
     this.#connectTimeout = connectTimeout;
+    this.#logins = new LoginWindow(graceOf(timeout));
     const slot: PooledConnection = {
       // Requests that have just got their slots go first. Otherwise one of them would get the new connection.
       open: () => new Promise((resolve) => setImmediate(resolve)),
-      ping: () => this.#hello(),
+      ping: () => this.#logins.timeLogin(this.#hello()),
       judge: (error) => (this.isAnswer(error) ? 'working' : 'broken'),
     };
     const available = countIdle(client);
@@ -53,6 +56,7 @@ export class MongoLocks implements MongoCollection, Probe {
       timeout,
       connectTimeout,
       available,
+      nextLoginAt: (inFlight) => this.#logins.nextLoginAt(inFlight),
     });
     // The driver keeps its connections while it is idle, so the pool keeps its last slot, too.
     this.#pool.countLocks(1);
@@ -117,7 +121,7 @@ export class MongoLocks implements MongoCollection, Probe {
     options: { readonly signal?: AbortSignal },
     request: () => Promise<unknown>,
   ): Promise<unknown> {
-    return this.#pool.use(request, undefined, options.signal);
+    return this.#pool.use(() => this.#logins.timeRequest(request()), undefined, options.signal);
   }
 
   #hello(): Promise<{ readonly isWritablePrimary?: unknown }> {

@@ -7,6 +7,11 @@ export interface PoolSettings extends PoolSizes {
   readonly connectTimeout: number;
   /** If a client owns the real connections: how many of them are idle. The pool keeps no more idle ones than that. */
   readonly available?: () => number;
+  /**
+   * Slows the growth of a pool that has a connection: when it may begin a login beside those in flight, by the monotonic
+   * clock. A renewal does not wait for that.
+   */
+  readonly nextLoginAt?: (inFlight: number) => number;
 }
 
 interface PoolSizes {
