@@ -5,7 +5,7 @@
 import { CachedReading } from '../shared/eviction.js';
 import { Exchange, type MemcacheClient } from './client/exchange.js';
 import { ReopenedConnections } from './client/reopened.js';
-import { checkServers, copyOf, type OwnClient } from './client/servers.js';
+import { checkServers, copyOf } from './client/servers.js';
 import { Items } from './items.js';
 
 export type Stats = Partial<Record<string, string>>;
@@ -83,18 +83,20 @@ class StatsReader {
     }
   }
 
-  /** A server that does not tell keeps its last count, so a proxy passes. But an outage must not count as a pass. */
+  /**
+   * A server that does not tell keeps its last count, so a proxy passes. An outage must not pass, so the client itself has
+   * to answer a ping. That also opens its connection at once, before the application can have called `shutdown()`.
+   */
   async #readByCopy(): Promise<void> {
-    let copy: OwnClient | undefined;
-    try {
-      copy = copyOf(this.#client, this.#timeoutMs);
-      this.#evicted = await readCount(async (group) => copy?.cmd(`stats ${group}`));
-      this.#hasAnswered = true;
-    } catch {
-      await new Items(this.#client).get('dlock:ping');
-    } finally {
-      copy?.shutdown?.();
-    }
+    const ping = new Items(this.#client).get('dlock:ping');
+    await Promise.all([ping, this.#askCopy().catch(() => {})]);
+  }
+
+  async #askCopy(): Promise<void> {
+    const copy = copyOf(this.#client, this.#timeoutMs);
+    const ask = (group: string) => copy.cmd(`stats ${group}`);
+    this.#evicted = await readCount(ask).finally(() => copy.shutdown());
+    this.#hasAnswered = true;
   }
 }
 

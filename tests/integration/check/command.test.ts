@@ -39,15 +39,21 @@ describe('--strict', () => {
     assert.equal(JSON.parse(`${strict.stdout}`).ok, true);
   });
 
-  test('a Redis passes in spite of advice, but not for a user who cannot read its settings', async () => {
-    const limited = '--user limited on >secret ~* &* +@all -config -info';
-    await using server = await startRedis(limited.split(' '));
+  test('a Redis passes in spite of advice, but not if it hides its settings', async () => {
+    await using server = await startRedis();
+    await using hiding = await startRedis(['--rename-command', 'INFO', '']);
     const seen = await dlock(['--check', '--strict'], { store: server.url });
     assert.match(`${seen.stdout}`, /^advice .*Nothing unsafe was found\.\n$/ms);
-    const store = server.url.replace('//', '//limited:secret@');
-    const unseen = await dlock(['--check', '--strict'], { store });
+    const unseen = await dlock(['--check', '--strict'], { store: hiding.url });
     assert.match(`${unseen.stdout}`, /^unknown \(settings-unread\)$.*FAILS with --strict\.\n$/ms);
     assert.deepEqual([seen.exitCode, unseen.exitCode], [0, 78]);
+  });
+
+  test('a Redis that evicts passes with allowEviction', async () => {
+    const store = `${evicting.url}?allowEviction=true`;
+    const { exitCode, stdout } = await dlock(['--check', '--strict'], { store });
+    assert.match(`${stdout}`, /^advice \(eviction-allowed\)$/m);
+    assert.equal(exitCode, 0);
   });
 
   test('an unsafe store is still called unsafe', async () => {

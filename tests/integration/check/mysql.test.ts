@@ -130,10 +130,15 @@ describe('the client', { concurrency: 4 }, () => {
     await assertFinds(new MysqlStore(pool), oneConnection);
   });
 
-  test('is a function, which hides its transactions', async () => {
+  test("is a function, which may hide the server's status", async () => {
     await using pool = poolAt(await databaseWith(table));
     const store = new MysqlStore((text, values) => pool.query(text, values));
-    await assertFinds(store, { ...oneConnection, 'settings-unread': /query function/ });
+    await assertFinds(store, oneConnection);
+    const hiding = new MysqlStore(async (text, values) => {
+      const [result] = await pool.query(text, values);
+      return Array.isArray(result) ? result : { insertId: Object(result).insertId };
+    });
+    await assertFinds(hiding, { ...oneConnection, 'settings-unread': /query function/ });
   });
 
   for (const [statement, message] of [

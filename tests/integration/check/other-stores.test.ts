@@ -46,8 +46,8 @@ describe('Memcached', () => {
   });
 
   for (const [size, count, expected] of [
-    [32, 60_000, { eviction: /as small and as fresh/ }],
-    [10_000, 1_000, { 'memory-pressure': /larger or older/ }],
+    [32, 60_000, { eviction: /may have been locks/ }],
+    [10_000, 1_000, { 'memory-pressure': /larger than a lock/ }],
   ] as const) {
     test(`has evicted items of ${size} bytes`, async () => {
       await using server = await startMemcached(['-m', '2']);
@@ -57,21 +57,21 @@ describe('Memcached', () => {
       let pages = 0;
       const set = () => cache.set(`page:${pages++}`, 'x'.repeat(size));
       while (pages < count) await Promise.all(Array.from({ length: 1_000 }, set));
-      await assertFinds(at('memcache', server), { ...forgetful, ...expected }, { ttl: '10m' });
+      await assertFinds(at('memcache', server), { ...forgetful, ...expected });
       await using proxy = await cutOnceAt(server, 'stats items');
       await assertFinds(at('memcache', proxy), { ...forgetful, 'settings-unread': /evicts locks/ });
     });
   }
 
-  for (const [line, message] of [
-    ['slab_reassign_evictions_nomem 7', /evicted 7 items, however fresh/],
-    ['proxy_conn_requests 7', /those of a proxy/],
+  for (const [line, expected] of [
+    ['slab_reassign_evictions_nomem 7', { eviction: /evicted 7 items/ }],
+    ['proxy_conn_requests 7', { 'settings-unread': /those of a proxy/ }],
   ] as const) {
     test(`reports ${line}`, async () => {
       await using server = await startMemcached();
       const change = (text: string) => text.replace(/STAT evictions 0\r\n/, `$&STAT ${line}\r\n`);
       await using proxy = await changingAnswers(server.port, change);
-      await assertFinds(at('memcache', proxy), { ...forgetful, 'settings-unread': message });
+      await assertFinds(at('memcache', proxy), { ...forgetful, ...expected });
     });
   }
 

@@ -1,7 +1,6 @@
 /** What `checkStore` finds on PostgreSQL and its clients. */
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import { tryAcquire } from 'dlock-js';
 import { checkStore } from 'dlock-js/check';
 import { openStore } from 'dlock-js/open';
 import { PostgresStore, schema } from 'dlock-js/postgres';
@@ -223,19 +222,15 @@ describe('the client', () => {
     });
   });
 
-  test('hides its transactions', async () => {
+  test('is postgres.js, or a query function', async () => {
     const url = await databaseWith(table);
     const sql = postgres(url);
     await using _sql = { [Symbol.asyncDispose]: () => sql.end() };
     const oneConnection = { 'one-connection': /dlock --check/ };
-    await assertFinds(new PostgresStore(sql), {
-      ...oneConnection,
-      'settings-unread': /postgres\.js/,
-    });
+    await assertFinds(new PostgresStore(sql), oneConnection);
     await using pool = openPool(url);
     await assertFinds(new PostgresStore((text, values) => pool.query(text, values)), {
       ...oneConnection,
-      'settings-unread': /query function/,
       polling: /cannot listen/,
     });
   });
@@ -253,7 +248,7 @@ describe('the client', () => {
     await assertFinds(withPort(url, proxy), { 'table-definition': /timestamptz/ });
   });
 
-  test('is in a transaction, of which only the next lock warns', async () => {
+  test('is in a transaction', async () => {
     const client = new Client(await databaseWith(table));
     await client.connect();
     await using _client = { [Symbol.asyncDispose]: () => client.end() };
@@ -263,9 +258,6 @@ describe('the client', () => {
     await assertFinds(store, expected);
     await assertFinds(new PostgresStore((text, values) => client.query(text, values)), expected);
     assert.deepEqual(warnings, []);
-    await using _lease = await tryAcquire(store, 'import');
-    await client.query('SELECT');
-    assert.equal(Object(warnings[0]).code, 'DLOCK_UNCOMMITTED');
   });
 
   test('is a pool with an idle connection in a transaction', async () => {

@@ -136,7 +136,9 @@ describe('the server', { concurrency: 4 }, () => {
     const [basic = [], waking = []] = await documentedRights();
     const grant = (rights: string) => ask(server.port, `ACL ${rights}`);
     await grant(`${basic.join(' ')} -info`);
-    await assertFinds(url, { 'settings-unread': /\+info/, polling: /not woken/ });
+    await assertFinds(url, { eviction: /\+info/, polling: /not woken/ });
+    const allowed = { 'eviction-allowed': /\+info/, polling: /not woken/ };
+    await assertFinds(url, allowed, { allowEviction: true });
     await grant(`${waking.join(' ')} +info`);
     await assertFinds(url, {});
     await grant('SETUSER dlock -zcard');

@@ -1,6 +1,8 @@
 /** An opened store on MongoDB. */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { acquire, locked, once } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { MongoClient } from 'mongodb';
@@ -48,6 +50,35 @@ test('a replica set', { skip }, async (t) => {
       `${url}&tlsCAFile=${files.certificate}&serverSelectionTimeoutMS=500&appName=plain`,
     );
     assert.ok(!sent.includes('plain'));
+  });
+
+  await t.test('a burst does not drown a small server in connections', async () => {
+    let [busyUntil, logins] = [0, 0];
+    // The server does one thing at a time: a login takes 200 ms, and a request 10.
+    await using small = await startProxy(Number(server.members[0]?.port), (link) => {
+      let [costMs, written] = [200, Promise.resolve()];
+      logins++;
+      link.server.pipe(link.client);
+      link.client.on('close', link.cut).on('data', (data) => {
+        busyUntil = Math.max(busyUntil, performance.now()) + costMs;
+        costMs = 10;
+        const due = sleep(busyUntil - performance.now());
+        written = Promise.all([written, due]).then(() => void link.server.write(data));
+      });
+    });
+    await using stores = new AsyncDisposableStack();
+    const open = async () => {
+      const store = stores.use(await openStore(url.replace(`${proxy.port}`, `${small.port}`)));
+      const take = (name: string) =>
+        locked(store, name, () => {}, { wait: '1m', waitForStore: true });
+      await take(randomUUID());
+      return take;
+    };
+    const servers = [await open(), await open(), await open()];
+    await Promise.all(
+      servers.flatMap((take) => Array.from({ length: 60 }, () => take(randomUUID()))),
+    );
+    assert.ok(logins < 50, `${logins} logins`);
   });
 
   await t.test("recordIn takes a session of the application's client", async () => {

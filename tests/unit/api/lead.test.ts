@@ -492,7 +492,6 @@ describe('invalid arguments are rejected before any request', () => {
 for (const [title, refusal] of [
   ['its set-up', refusedSetUp('eviction', new Error('the server evicts keys'))],
   ['a command', new Error("NOPERM this user has no permissions to run the 'evalsha' command")],
-  ['to go without its table', new Error('there is no table dlock_locks on the search_path')],
   ['the login', new Error('WRONGPASS invalid username-password pair')],
 ] as const) {
   test(`if the store refuses ${title}, lead and waitForStore warn at once, and keep trying`, async () => {

@@ -34,7 +34,7 @@ export function checkServers({ options }: MemcacheClient): boolean {
 }
 
 /** A client that Dlock has created itself. */
-export interface OwnClient extends MemcacheClient {
+interface OwnClient extends MemcacheClient {
   cmd(command: string): Promise<unknown>;
   shutdown(): void;
 }

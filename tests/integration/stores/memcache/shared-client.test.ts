@@ -120,7 +120,7 @@ for (const kind of ['plain', 'TLS', 'three connections'] as const) {
       }
       return counts;
     }
-    assert.deepEqual(await requests(), [1, 2, 3, 2]);
+    assert.deepEqual(await requests(), [2, 2, 3, 2], 'the first attempt also pings the server');
     assert.deepEqual(await requests(), [1, 2, 3, 2], 'a second store is not the application');
     await Promise.all([...'abc'].map((key) => client.get(key)));
     assert.deepEqual(await requests(), [2, 2, 4, 2]);

@@ -64,7 +64,7 @@ describe('memcached: whole seconds', { concurrency: true }, () => {
     using client = connect(`127.0.0.1:${proxy.port}`);
     await new MemcacheStore(client).acquire(name, thief, 60_000);
     await new MemcacheStore(client).extend(name, thief, 90_001);
-    assert.match(commands.join(''), /^add \S+ 15872 62 .*\ncas \S+ 23808 93 /s);
+    assert.match(commands.join(''), /\nadd \S+ 15872 62 .*\ncas \S+ 23808 93 /s);
   });
 
   test('the longest ttl is 30 days, less the time for rounding, and the server accepts it', async () => {

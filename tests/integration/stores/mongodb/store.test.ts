@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { inspect } from 'node:util';
-import { acquire, LeaseLostError, once, StoreError, tryAcquire } from 'dlock-js';
+import { acquire, LeaseLostError, once, StoreError, settled, tryAcquire } from 'dlock-js';
 import { indexes, type MongoCollection, MongoStore } from 'dlock-js/mongodb';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { MongoClient as MongoClient6 } from 'mongodb6';

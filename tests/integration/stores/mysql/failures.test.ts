@@ -152,9 +152,9 @@ describe('mysql: a client', () => {
       const odd = new MysqlStore(async () => answer);
       await assert.rejects(tryAcquire(odd, 'odd'), StoreError);
     }
-    const zero = new MysqlStore(async () => ({ insertId: 0 }));
+    const zero = new MysqlStore(async () => ({ insertId: 0, serverStatus: 2 }));
     await assert.rejects(tryAcquire(zero, 'odd'), /returned 0 as its insertId/);
-    const one = new MysqlStore(async () => ({ insertId: 1 }));
+    const one = new MysqlStore(async () => ({ insertId: 1, serverStatus: 2 }));
     await assert.rejects(one.extend('odd', thief, 1_000), /returned 1 as its insertId/);
   });
 

@@ -125,7 +125,7 @@ describe('the table', () => {
   });
 });
 
-const refusal = { name: 'StoreError', message: /open transaction.*pool of its own/ };
+const refusal = { refusal: 'uncommitted', message: /open transaction.*pool of its own/ };
 
 test("a pool's connection in a transaction is refused before a write, and keeps that transaction", async (t) => {
   await pool.query('CREATE TABLE orders (id int)');
@@ -172,20 +172,55 @@ for (const [client, within] of Object.entries(clients)) {
     });
   });
 
-  if (client.includes('prepared')) continue;
-  test(`${client}: a function may commit each statement in a transaction of its own`, async () => {
-    let wraps = false;
-    const store = new MysqlStore((...statement) =>
-      wraps ? within((query) => query(...statement)) : query(...statement),
-    );
-    await using _settled = { [Symbol.asyncDispose]: async () => void (await settled(store)) };
-    if (within === clients.mysql2) await (await acquire(store, randomUUID())).release();
-    wraps = true;
-    await using lease = await acquire(store, randomUUID());
-    await lease.extend();
-    assert.equal(await tryAcquire(witness, lease.name), null);
+  test(`${client}: concurrent attempts in one transaction are all refused`, async () => {
+    await within(async (query) => {
+      const store = new MysqlStore(query);
+      const attempt = () => store.acquire(randomUUID(), 'token', 60_000);
+      await Promise.all(
+        Array.from({ length: 8 }, () => assert.rejects(attempt(), /open transaction/)),
+      );
+    });
+  });
+
+  test(`${client}: with allowTransaction, a function works in a transaction`, async () => {
+    await within(async (query) => {
+      const store = new MysqlStore(query, { allowTransaction: true });
+      assert.equal((await store.acquire(randomUUID(), 'token', 60_000)).granted, true);
+    });
   });
 }
+
+test('a function whose results show a transaction is refused, even if it commits each statement', async () => {
+  const store = new MysqlStore((...statement) =>
+    throughMysql2('query')((query) => query(...statement)),
+  );
+  await assert.rejects(tryAcquire(store, randomUUID()), refusal);
+  await settled(store);
+});
+
+/** A function without the server's status, behind a proxy that acknowledges SET TRANSACTION itself. */
+const withoutStatus =
+  (send: Query): Query =>
+  async (text, values) => {
+    const [result] = (await send(text.replace(/^SET TRANSACTION.*/, 'DO 0'), values)) as unknown[];
+    return Array.isArray(result) ? result : { insertId: Object(result).insertId };
+  };
+
+test('a proxy that acknowledges SET TRANSACTION does not hide a transaction', async () => {
+  const take = (send: Query) =>
+    new MysqlStore(withoutStatus(send)).acquire(randomUUID(), 'token', 60_000);
+  assert.equal((await take(query)).granted, true);
+  await assert.rejects(throughMysql2('query')(take), /open transaction/);
+});
+
+test('a probe that fails does not confirm a grant', async () => {
+  const failing: Query = (text, values) =>
+    text.includes('SAVEPOINT') || text === 'DO 0'
+      ? Promise.reject(new Error('lost'))
+      : query(text, values);
+  const store = new MysqlStore(withoutStatus(failing));
+  await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /lost/);
+});
 
 test("a function is refused if its pool sends the store's question over a connection without the transaction", async () => {
   await throughMysql2('query')(async (inTransaction) => {
@@ -250,15 +285,17 @@ test('a function in a transaction cannot renew its place in the queue', async ()
 });
 
 for (const field of ['message', 'errno']) {
-  test(`a function is refused in a transaction also if it keeps only the ${field} of an error`, async () => {
-    await throughMysql2('query')(async (inTransaction) => {
+  test(`a function is refused only in a transaction, also if it keeps only the ${field} of an error`, async () => {
+    const take = (send: Query) => {
       const store = new MysqlStore((...statement) =>
-        inTransaction(...statement).then(
+        send(...statement).then(
           (answer) => ({ insertId: Object(answer)[0].insertId }),
           (error) => Promise.reject(new Error(`database: ${error[field]}`)),
         ),
       );
-      await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /open transaction/);
-    });
+      return store.acquire(randomUUID(), 'token', 60_000);
+    };
+    await assert.rejects(throughMysql2('query')(take), /open transaction/);
+    assert.equal((await take(query)).granted, true);
   });
 }

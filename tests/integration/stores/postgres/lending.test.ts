@@ -77,7 +77,6 @@ test('the store survives a session that ends while it passes over an open transa
   scene.endSessionAt(login);
   // As after a login that has failed, the store has no other connection.
   await assert.rejects(scene.store.acquire('passed over', thief, 1_000), /open transaction/);
-  await eventually('it warns', () => warnings.length > 0);
   await scene.pool.query('ROLLBACK');
 });
 

@@ -30,17 +30,20 @@ testStore({
   create: () => ({ store: new PostgresStore(database), other: new PostgresStore(database) }),
 });
 
-test('the store warns within an open transaction, but not between two calls of transaction()', async (t) => {
-  const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
-  const store = new PostgresStore(database);
+test('the store refuses a grant within an open transaction, but not between two calls of transaction()', async () => {
   const transaction = () => database.transaction((each) => each.query('SELECT 1'));
-  const take = (name: string) => store.acquire(name, 'ours', 1_000);
-  await Promise.all([transaction(), store.extend('between', 'ours', 1_000), transaction()]);
-  assert.equal(warnings.callCount(), 0);
+  const take = (name: string, allowTransaction = false) =>
+    new PostgresStore(database, { allowTransaction }).acquire(name, 'ours', 1_000);
+  await Promise.all([transaction(), take('between'), transaction()]);
   await database.query('BEGIN');
-  await take('within').finally(() => database.query('ROLLBACK'));
-  assert.match(`${warnings.calls[0]?.arguments[0]}`, /open transaction/);
+  await using _end = { [Symbol.asyncDispose]: async () => void (await database.query('ROLLBACK')) };
+  await assert.rejects(take('within'), /open transaction/);
+  assert.equal((await take('allowed', true)).granted, true);
 });
+
+/** Answers the confirmation of a grant, and returns `rows` for all other statements. */
+const answering = (text: string, rows: unknown[]) =>
+  text.includes('txid_status') ? [{ status: 'committed' }] : rows;
 
 describe('the client of a PostgresStore', () => {
   const wrong: Record<string, unknown> = {
@@ -78,7 +81,7 @@ describe('the client of a PostgresStore', () => {
 
   test('may be a function with methods, such as that of Neon', async () => {
     const rows = [{ token: 't', fence: 42, life: 1_000 }];
-    const sql = Object.assign(async () => rows, {
+    const sql = Object.assign(async (text: string) => answering(text, rows), {
       query() {},
       unsafe() {},
       transaction() {},
@@ -97,7 +100,7 @@ describe('the client of a PostgresStore', () => {
 
   test('causes an error if it returns unexpected results, neither a grant nor a refusal', async () => {
     for (const answer of [undefined, 1, {}, [1], [], [{}], [{ token: 't', fence: 'x', life: 1 }]]) {
-      const store = new PostgresStore(async () => answer as never);
+      const store = new PostgresStore(async (text) => answering(text, answer as never));
       await assert.rejects(store.acquire('a', 't', 1_000), TypeError, JSON.stringify(answer));
       await assert.rejects(store.extend('a', 't', 1_000), TypeError, JSON.stringify(answer));
     }
@@ -120,9 +123,9 @@ describe('the client of a PostgresStore', () => {
       { cause: { code: '40001' } },
     ]) {
       let failures = 3;
-      const store = new PostgresStore(async (_text, values) => {
+      const store = new PostgresStore(async (text, values) => {
         if (values.length > 0 && failures-- > 0) throw Object.assign(new Error('undone'), error);
-        return [row];
+        return answering(text, [row]);
       });
       assert.deepEqual(await store.acquire('a', 't', 1_000), { granted: true, fence: 42 });
     }

@@ -24,7 +24,8 @@ function openStore(
   const pool = new Pool({ connectionString: own.url });
   const send = pool.query.bind(pool) as Send;
   pool.query = ((statement: { text: string }) => carry(statement, send)) as never;
-  const store = new PostgresStore(pool, options);
+  // Behind a replaced `query`, the store would confirm each grant with a further statement.
+  const store = new PostgresStore(pool, { allowTransaction: true, ...options });
   return { store, [Symbol.asyncDispose]: () => pool.end() };
 }
 

@@ -10,6 +10,7 @@ import { eventually, isFree } from '../../../../src/testing/fixture.js';
 import { clients, connected, type OpeningClient } from '../../../support/clients.js';
 import { assertLine, dlock, statusOf } from '../../../support/command.js';
 import { callsIn, scriptCallsIn } from '../../../support/commandstats.js';
+import { startProxy } from '../../../support/proxy/proxy.js';
 import { masterOf, startCluster } from '../../../support/servers/cluster.js';
 import { ask } from '../../../support/servers/ports.js';
 import { startRedis } from '../../../support/servers.js';
@@ -23,6 +24,7 @@ const refusal = {
   refusal: 'eviction',
   message: /maxmemory-policy volatile-lru.* to noeviction.*allowEviction: true.*allowEviction=true/,
 };
+const denied = { refusal: 'eviction', message: /permission \+info.*allowEviction: true/ };
 const timeout = 60_000;
 
 const evicting = await startRedis(evicts);
@@ -80,11 +82,81 @@ describe('a server passes', () => {
     assert.ok(await isFree(store, 'import'));
   });
 
-  test('if it hides its policy', async () => {
-    await using server = await startRedis(evicts);
-    await ask(server.port, 'ACL SETUSER default -info', timeout);
+  test('if it has no INFO', async () => {
+    await using server = await startRedis([...evicts, '--rename-command', 'INFO', '']);
     await using store = await openStore(server.url, { timeout });
     assert.ok(await isFree(store, 'import'));
+  });
+});
+
+test('a user who may not read the policy is refused, unless eviction is allowed', async () => {
+  await using server = await startRedis();
+  await ask(server.port, 'ACL SETUSER default -@dangerous', timeout);
+  await using store = await openStore(server.url, { timeout });
+  await assert.rejects(tryAcquire(store, 'import'), denied);
+  await using allowing = await openStore(server.url, { timeout, allowEviction: true });
+  assert.ok(await isFree(allowing, 'import'));
+});
+
+/** A server like those of Redis Cloud. The proxy makes each script call a command that scripts may not use. */
+async function startForbidding(args: string[]) {
+  const server = await startRedis(args);
+  const sent: string[] = [];
+  const proxy = await startProxy(server.port, (link) => {
+    link.server.pipe(link.client);
+    link.client.on('close', link.cut).on('data', (bytes: Buffer) => {
+      sent.push(bytes.toString('latin1'));
+      link.server.write(
+        `${sent.at(-1)}`.replaceAll("try('INFO', 'memory')", "try('SAVE')".padEnd(21)),
+        'latin1',
+      );
+    });
+  });
+  const stop = async () => {
+    await proxy[Symbol.asyncDispose]();
+    await server.stop();
+  };
+  const countInfo = () => sent.join('').match(/\r\ninfo\r\n/gi)?.length ?? 0;
+  return {
+    url: `redis://127.0.0.1:${proxy.port}`,
+    port: server.port,
+    countInfo,
+    [Symbol.asyncDispose]: stop,
+  };
+}
+
+describe('if scripts may not call INFO', () => {
+  for (const [name, open] of Object.entries(toRedis)) {
+    test(`${name}: a server that evicts is refused`, async () => {
+      await using server = await startForbidding(evicts);
+      await using client = await connected<OpeningClient>(open(server.url));
+      await assertRefused(client.createStore({ timeout }), name);
+    });
+  }
+
+  test('a command function is refused, too', async () => {
+    await using server = await startForbidding(evicts);
+    await using opened = await connected(clients['node-redis 6'](server.url));
+    const send = (command: string, args: string[]) => opened.client.sendCommand([command, ...args]);
+    await assertRefused(new RedisStore(send, { timeout }), 'function');
+  });
+
+  test('a user who may not read the policy is refused', async () => {
+    await using server = await startForbidding([]);
+    await ask(server.port, 'ACL SETUSER default -info', timeout);
+    await using store = await openStore(server.url, { timeout });
+    await assert.rejects(tryAcquire(store, 'import'), denied);
+  });
+
+  test('many attempts share a plain INFO, which is sent again later', async () => {
+    await using server = await startForbidding([]);
+    await using store = await openStore(server.url, { timeout });
+    const orders = Array.from({ length: 300 }, (_, order) => isFree(store, `order ${order}`));
+    assert.ok((await Promise.all(orders)).every(Boolean));
+    assert.ok(server.countInfo() < 10, `${server.countInfo()} times`);
+    await beginToEvict(server.port);
+    const isRefused = () => isFree(store, 'import').then(() => false, Boolean);
+    await eventually('the store notices the new policy', isRefused, timeout);
   });
 });
 

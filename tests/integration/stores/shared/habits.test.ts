@@ -1,6 +1,6 @@
 /**
  * What applications do on a client that they share with a store. A store with a clean client is the witness. No habit
- * may give a lock two holders, or repeat a period, without a warning.
+ * may give a lock two holders, or repeat a period.
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
@@ -126,8 +126,8 @@ const between =
       .then(meanwhile)
       .finally(() => send(last));
 
-/** `fine`: every call succeeds. `warned`: each store warns once. `avoided`: both. A pattern: calls may fail with that message. */
-type Row = [habit: string, Habit, (keyof typeof clients)[], 'fine' | 'warned' | 'avoided' | RegExp];
+/** `fine`: every call succeeds. `avoided`: each store also warns once. A pattern: calls may fail with that message. */
+type Row = [habit: string, Habit, (keyof typeof clients)[], 'fine' | 'avoided' | RegExp];
 const rolledBack = between('BEGIN', 'ROLLBACK');
 const table: Row[] = [
   ['nothing', (_, meanwhile) => meanwhile(), Object.keys(clients) as Row[2], 'fine'],
@@ -139,8 +139,12 @@ const table: Row[] = [
     (slip): Row => [slip, beside(slip), ['memcache-client'], /reply to another command/],
   ),
   ['an open transaction', rolledBack, ['pg pool'], 'avoided'],
-  ['an open transaction', rolledBack, ['pg pool of one', 'pg client', 'mysql2 pool'], 'warned'],
-  ['an open transaction', rolledBack, ['mysql2 function'], /open transaction/],
+  [
+    'an open transaction',
+    rolledBack,
+    ['pg pool of one', 'pg client', 'mysql2 pool', 'mariadb pool', 'mysql2 function'],
+    /open transaction/,
+  ],
   [
     'autocommit off',
     between('SET autocommit = 0', 'ROLLBACK'),
@@ -189,20 +193,6 @@ for (const [title, habit, names, expected] of table) {
         }
       }
       const uncommitted = () => warnings.filter(({ code }) => code === 'DLOCK_UNCOMMITTED');
-      if (expected === 'warned') {
-        for (const name of [randomUUID(), randomUUID()]) {
-          const twice = async (store: LockStore) =>
-            (await take(store, name)) && take(store, `${name} too`);
-          assert.ok(await during(twice, name), 'the store does not refuse the connection');
-          assert.ok(await take(witness.store, name), 'the lock was rolled back');
-        }
-        assert.equal(uncommitted().length, 2, 'one warning for each store');
-        assert.match(
-          `${uncommitted()[0]?.message}`,
-          /open transaction.*two holders.*COMMIT or ROLLBACK/,
-        );
-        return;
-      }
       for (const call of [take, run]) {
         const [theirs, ours] = [randomUUID(), randomUUID()];
         assert.ok(await call(witness.store, theirs));

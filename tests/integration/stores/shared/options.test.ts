@@ -70,7 +70,7 @@ for (const [name, create] of Object.entries({ ...keyed, ...unkeyed })) {
 
   test(`${name}: unknown options, and options that are not an object, are rejected`, () => {
     const listener = name === 'GlideStore' ? ', listener' : '';
-    const eviction = /redis|glide/i.test(name) ? ', allowEviction' : '';
+    const eviction = /redis|glide|memcache/i.test(name) ? ', allowEviction' : '';
     const takes =
       name in keyed ? `prefix, ttl, timeout, owner${eviction}${listener}` : 'ttl, timeout, owner';
     assert.throws(() => create({ tll: 5_000 }), {

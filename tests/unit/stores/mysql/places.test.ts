@@ -7,13 +7,15 @@ import { collectGarbage } from '../../../support/gc.js';
 
 const clock = useFakeClock();
 const [held, fence, now] = [100, 10 ** 15, 10 ** 15];
+/** Autocommit is on, and no transaction is open. */
+const serverStatus = 2;
 
 test('the results of removals in the background are not kept', async () => {
   const errors: WeakRef<Error>[] = [];
   const store = new MysqlStore(async (text) => {
     if (text.includes('CONCAT_WS')) return [{ seen: `${now} ${now + 1_000} ${fence} 0 0 1 0` }];
     if (text.startsWith('SELECT')) return [];
-    if (!text.includes('DELETE')) return { insertId: held };
+    if (!text.includes('DELETE')) return { insertId: held, serverStatus };
     const error = new Error('the server has gone away');
     errors.push(new WeakRef(error));
     throw error;
@@ -43,7 +45,7 @@ test('a release waits until the place of the holder is removed, but no longer th
       });
     return text.startsWith('SELECT')
       ? []
-      : { insertId: text.includes('INSERT INTO') ? held : fence };
+      : { insertId: text.includes('INSERT INTO') ? held : fence, serverStatus };
   });
   for (const end of [() => remove({}), () => clock.advance(200)]) {
     await store.acquire('import', 'one', 1_000, 2_000);
@@ -63,7 +65,7 @@ test('a waiting token is forgotten even if its release fails', async () => {
     sent.push(text);
     return text.startsWith('SELECT')
       ? [{ seen: `${now} ${now + 1_000_001} 0 1 1 1 0` }]
-      : { insertId: held };
+      : { insertId: held, serverStatus };
   });
   assert.equal((await store.acquire('import', 'one', 1_000, 2_000)).granted, false);
   isDown = true;

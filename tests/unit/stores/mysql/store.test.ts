@@ -10,7 +10,7 @@ const clock = useFakeClock();
 function storeOver(...errors: unknown[]): MysqlStore {
   return new MysqlStore(async () => {
     if (errors.length > 0) throw errors.shift();
-    return { insertId: 10 ** 15 };
+    return { insertId: 10 ** 15, serverStatus: 2 };
   });
 }
 
