@@ -21,10 +21,59 @@ export function isUncommitted(status: unknown): boolean {
 }
 
 /**
- * Whether `query` sends its statements in one open transaction. It sets a savepoint, and looks for it with the next
- * statement. Proxies such as Vitess pass these on or know the answer, but they acknowledge SET TRANSACTION unseen.
+ * Rejects if a query function has brought this answer from a transaction. Even if that has been committed since, a further
+ * statement could not tell: a busy pool sends it over another connection.
+ *
+ * Not handled: if the answer lacks the status, as with Kysely, the store has only such statements. They find a function
+ * that joins its caller's transaction, but can miss a leaked one in a busy pool.
  */
+export async function confirmCommit(query: Query, answer: unknown): Promise<void> {
+  const status = statusOf(answer);
+  // A proxy that knows no probe passes.
+  const unlessUnsupported = (error: unknown) =>
+    isUnsupported(error) ? 'none' : Promise.reject(error);
+  const isCommitted =
+    status === undefined
+      ? (await probeOfGrants.run(query).catch(unlessUnsupported)) === 'none'
+      : !isUncommitted(status);
+  if (!isCommitted) throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
+}
+
+/** Whether the function that was passed to `recordIn` sends its statements in one open transaction. */
 export async function hasOpenTransaction(query: Query): Promise<boolean> {
+  return (await probeOfRecords.run(query)) === 'open';
+}
+
+const maxProbes = 10;
+
+/**
+ * Sets a savepoint, and looks for it with the next statement. That also works through proxies such as Vitess, which
+ * acknowledge SET TRANSACTION without asking the server.
+ *
+ * Concurrent probes in one transaction disturb each other: A and B set the savepoint, A releases it, and B misses it.
+ * Distinct names would not help, since a release also removes all later savepoints. So a miss counts only if no other
+ * probe has found a transaction meanwhile.
+ */
+class SavepointProbe {
+  #hits = 0;
+
+  async run(query: Query): Promise<'open' | 'none' | 'unknown'> {
+    for (let probes = 0; probes < maxProbes; probes++) {
+      const hitsBefore = this.#hits;
+      if (await findsSavepoint(query)) {
+        this.#hits++;
+        return 'open';
+      }
+      if (this.#hits === hitsBefore) return 'none';
+    }
+    return 'unknown';
+  }
+}
+
+/** `recordIn` finds a transaction each time, which must not make the probes of grants repeat. */
+const [probeOfGrants, probeOfRecords] = [new SavepointProbe(), new SavepointProbe()];
+
+async function findsSavepoint(query: Query): Promise<boolean> {
   try {
     const status = statusOf(await query('SAVEPOINT dlock', []));
     if (status !== undefined && !isUncommitted(status)) return false;
@@ -39,44 +88,6 @@ export async function hasOpenTransaction(query: Query): Promise<boolean> {
     if (lacksSavepoint(error)) return false;
     throw error;
   }
-}
-
-/**
- * Rejects if a query function has brought this answer from a transaction. Even if that has been committed since, a further
- * statement could not tell: a busy pool sends it over another connection.
- *
- * Not handled: if the answer lacks the status, as with Kysely, the store has only such statements. They find a function
- * that joins its caller's transaction, but can miss a leaked one in a busy pool.
- */
-export async function confirmCommit(query: Query, answer: unknown): Promise<void> {
-  const status = statusOf(answer);
-  if (status === undefined ? await probeTransaction(query) : isUncommitted(status))
-    throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
-}
-
-/** How many probes of this process have found a transaction, and so have released a savepoint. */
-let releasedSavepoints = 0;
-
-const maxProbes = 3;
-
-/**
- * Concurrent probes in one transaction disturb each other: A and B set the savepoint, A releases it, and B misses it.
- * Distinct names would not help, since a release also removes all later savepoints. So a miss counts only if no other
- * probe has released a savepoint meanwhile.
- */
-async function probeTransaction(query: Query): Promise<boolean> {
-  // A proxy that knows neither probe passes.
-  const unlessUnsupported = (error: unknown) =>
-    isUnsupported(error) ? false : Promise.reject(error);
-  for (let probes = 0; probes < maxProbes; probes++) {
-    const releasedBefore = releasedSavepoints;
-    if (await hasOpenTransaction(query).catch(unlessUnsupported)) {
-      releasedSavepoints++;
-      return true;
-    }
-    if (releasedSavepoints === releasedBefore) return false;
-  }
-  return true;
 }
 
 /** The statement fails in a transaction, without ending it. Otherwise it only confirms the default for the next one. */

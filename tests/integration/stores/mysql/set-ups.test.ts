@@ -213,6 +213,15 @@ test('a proxy that acknowledges SET TRANSACTION does not hide a transaction', as
   await assert.rejects(throughMysql2('query')(take), /open transaction/);
 });
 
+test('concurrent calls of recordIn may share a transaction', async () => {
+  const names = [randomUUID(), randomUUID(), randomUUID()];
+  for (const name of names) await witness.acquire(name, 'token', 60_000);
+  const recorded = await throughMysql2('query')((query) =>
+    Promise.all(names.map((name) => witness.record(query, name, 'token', 'done', 60_000))),
+  );
+  assert.deepEqual(recorded, [true, true, true]);
+});
+
 test('a probe that fails does not confirm a grant', async () => {
   const failing: Query = (text, values) =>
     text.includes('SAVEPOINT') || text === 'DO 0'
