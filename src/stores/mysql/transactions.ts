@@ -25,53 +25,40 @@ export function isUncommitted(status: unknown): boolean {
  * statement could not tell: a busy pool sends it over another connection.
  *
  * Not handled: if the answer lacks the status, as with Kysely, the store has only such statements. They find a function
- * that joins its caller's transaction, but can miss a leaked one in a busy pool.
+ * that joins its caller's transaction, but can miss a leaked one in a pool.
  */
 export async function confirmCommit(query: Query, answer: unknown): Promise<void> {
   const status = statusOf(answer);
   // A proxy that knows no probe passes.
   const unlessUnsupported = (error: unknown) =>
-    isUnsupported(error) ? 'none' : Promise.reject(error);
-  const isCommitted =
+    isUnsupported(error) ? false : Promise.reject(error);
+  const isOpen =
     status === undefined
-      ? (await probeOfGrants.run(query).catch(unlessUnsupported)) === 'none'
-      : !isUncommitted(status);
-  if (!isCommitted) throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
+      ? await hasOpenTransaction(query).catch(unlessUnsupported)
+      : isUncommitted(status);
+  if (isOpen) throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
 }
 
-/** Whether the function that was passed to `recordIn` sends its statements in one open transaction. */
-export async function hasOpenTransaction(query: Query): Promise<boolean> {
-  return (await probeOfRecords.run(query)) === 'open';
-}
-
-const maxProbes = 10;
+/** How many savepoints the probes of this process have released. */
+let releasedSavepoints = 0;
 
 /**
- * Sets a savepoint, and looks for it with the next statement. That also works through proxies such as Vitess, which
- * acknowledge SET TRANSACTION without asking the server.
+ * Whether `query` sends its statements in one open transaction. It sets a savepoint, and looks for it with the next
+ * statement. That also works through proxies such as Vitess, which acknowledge SET TRANSACTION without asking the server.
  *
  * Concurrent probes in one transaction disturb each other: A and B set the savepoint, A releases it, and B misses it.
- * Distinct names would not help, since a release also removes all later savepoints. So a miss counts only if no other
- * probe has found a transaction meanwhile.
+ * Distinct names would not help, since a release also removes all later savepoints. So if another probe has released one
+ * meanwhile, B probes again, unless SET TRANSACTION shows that it is in no transaction.
  */
-class SavepointProbe {
-  #hits = 0;
-
-  async run(query: Query): Promise<'open' | 'none' | 'unknown'> {
-    for (let probes = 0; probes < maxProbes; probes++) {
-      const hitsBefore = this.#hits;
-      if (await findsSavepoint(query)) {
-        this.#hits++;
-        return 'open';
-      }
-      if (this.#hits === hitsBefore) return 'none';
-    }
-    return 'unknown';
+export async function hasOpenTransaction(query: Query): Promise<boolean> {
+  for (;;) {
+    const releasedBefore = releasedSavepoints;
+    if (await findsSavepoint(query)) break;
+    if (releasedSavepoints === releasedBefore || !(await isInTransaction(query))) return false;
   }
+  releasedSavepoints++;
+  return true;
 }
-
-/** `recordIn` finds a transaction each time, which must not make the probes of grants repeat. */
-const [probeOfGrants, probeOfRecords] = [new SavepointProbe(), new SavepointProbe()];
 
 async function findsSavepoint(query: Query): Promise<boolean> {
   try {

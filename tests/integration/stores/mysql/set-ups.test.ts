@@ -214,12 +214,29 @@ test('a proxy that acknowledges SET TRANSACTION does not hide a transaction', as
 });
 
 test('concurrent calls of recordIn may share a transaction', async () => {
-  const names = [randomUUID(), randomUUID(), randomUUID()];
+  const names = Array.from({ length: 12 }, () => randomUUID());
   for (const name of names) await witness.acquire(name, 'token', 60_000);
   const recorded = await throughMysql2('query')((query) =>
     Promise.all(names.map((name) => witness.record(query, name, 'token', 'done', 60_000))),
   );
-  assert.deepEqual(recorded, [true, true, true]);
+  assert.deepEqual(
+    recorded,
+    names.map(() => true),
+  );
+});
+
+test('a caller in a transaction does not get a sound function refused', async () => {
+  await throughMysql2('query')(async (inTransaction) => {
+    const faulty = new MysqlStore(withoutStatus(inTransaction));
+    const sound = new MysqlStore(
+      withoutStatus(async (text, values) => {
+        if (text.startsWith('RELEASE'))
+          await assert.rejects(faulty.acquire(randomUUID(), 'token', 60_000), /open transaction/);
+        return query(text, values);
+      }),
+    );
+    assert.equal((await sound.acquire(randomUUID(), 'token', 60_000)).granted, true);
+  });
 });
 
 test('a probe that fails does not confirm a grant', async () => {
