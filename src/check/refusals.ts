@@ -4,7 +4,7 @@ import { faultOf } from '../base/errors/set-up.js';
 import * as mysql from '../stores/mysql/errors.js';
 import * as postgres from '../stores/postgres/errors.js';
 import { briefly, type Finding, finding } from './findings.js';
-import { readOnly, tableMissing } from './servers/reading.js';
+import { inTransaction, readOnly, tableMissing } from './servers/reading.js';
 
 /** The refusals of servers whose errors have no codes, or too many. */
 const lastingMessages = [
@@ -28,6 +28,8 @@ const notWritablePrimary = 10107;
 export function findingForSetUp(error: unknown): Finding | undefined {
   for (const each of causesOf(error)) {
     const fault = faultOf(each);
+    // The store's own message advises `allowTransaction`, which may be set already.
+    if (fault === 'uncommitted') return inTransaction();
     if (fault) return finding(fault, `The store refuses to take locks: ${reasonOf(each)}.`);
   }
   return undefined;

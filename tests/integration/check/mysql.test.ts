@@ -141,6 +141,18 @@ describe('the client', { concurrency: 4 }, () => {
     await assertFinds(hiding, { ...oneConnection, 'settings-unread': /query function/ });
   });
 
+  test('is a function that commits each statement, which needs allowTransaction', async () => {
+    await using pool = poolAt(await databaseWith(table));
+    const query = async (text: string, values: unknown[]) => {
+      await using connection = await pool.getConnection();
+      await connection.beginTransaction();
+      return await connection.query(text, values).finally(() => connection.commit());
+    };
+    await assertFinds(new MysqlStore(query), { uncommitted: /open transaction/ });
+    const allowing = new MysqlStore(query, { allowTransaction: true });
+    await assertFinds(allowing, { ...oneConnection, 'settings-unread': /allowTransaction/ });
+  });
+
   for (const [statement, message] of [
     ['BEGIN', /open transaction/],
     ['SET autocommit = 0', /autocommit/],
