@@ -64,13 +64,17 @@ export function accessTo(
   return Object.assign(
     access,
     listener && { openListener: listenerOfPg(listener) },
-    isGuarded && { commitGuard: commitGuardOf(access) },
+    isGuarded && { commitGuard: commitGuardOf(client, access.query) },
   );
 }
 
-function commitGuardOf({ query, usesOneDatabase }: PostgresAccess): CommitGuard {
-  const isFunction = !usesOneDatabase;
-  if (!isFunction) return { confirm: (result) => confirmCommit(query, result, endEachTransaction) };
+function commitGuardOf(client: object, query: PostgresQuery): CommitGuard {
+  const library = sqlLibraryOf(client);
+  // Performance: postgres.js needs a second round trip for a statement with a parameter.
+  const withLiteral: PostgresQuery = (text, [id]) =>
+    query(text.replace('$1', `${BigInt(`${id}`)}`), []);
+  const ask = library === 'postgres' ? withLiteral : query;
+  if (library) return { confirm: (result) => confirmCommit(ask, result, endEachTransaction) };
   return {
     async beforeGrant() {
       if (await joinsTransaction(query)) throw uncommitted(keepOutOfTransactions);
@@ -85,7 +89,7 @@ function warnOnce(): () => void {
     if (hasWarned) return;
     hasWarned = true;
     warn(
-      `PostgresStore was given a connection with an open transaction, and could not use it. Its requests fail whenever the pool has no other connection. ${endEachTransaction}`,
+      `PostgresStore was given a connection with an open or aborted transaction. Its requests fail whenever the pool has no other connection. ${endEachTransaction}`,
       'DLOCK_UNCOMMITTED',
     );
   };

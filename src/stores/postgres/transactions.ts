@@ -5,8 +5,8 @@
  * 2. The store's statement runs in that transaction, and reports a grant.
  * 3. The transaction is rolled back. Another process gets the lock, while the first still has its lease.
  *
- * `confirmCommit` prevents that. The probe of `joinsTransaction` only limits the damage. No statement here can fail, which
- * would abort the application's transaction.
+ * `confirmCommit` prevents that. The probe of `joinsTransaction` only limits the damage. Neither finds a
+ * transaction by an error, which would abort it.
  */
 import { throwAfterWrite } from '../../base/errors/set-up.js';
 import { pause } from '../../base/time/clock.js';
@@ -20,8 +20,8 @@ export const transactionId = 'CAST(txid_current_if_assigned() AS text) AS xid';
 /** The result of a statement that was sent through pg. */
 export interface PgResult {
   readonly rows: unknown[];
-  /** True if the connection has shown that no transaction is open after the statement. */
-  readonly isCommitted?: boolean;
+  /** Whether no transaction was open after the statement. Undefined if the connection does not show that. */
+  readonly isCommitted?: boolean | undefined;
 }
 
 /** FOR UPDATE makes a proxy that splits reads from writes ask the primary. A replica may not know the id yet. */
@@ -34,6 +34,9 @@ const commitDelaysMs = [10, 100];
  * Rejects unless the transaction of a grant is committed. Every connection gives the same status for a transaction, so
  * this also works behind a busy pool.
  *
+ * Not handled: the status is that of the whole transaction. If the application rolls the grant back to a savepoint, and
+ * commits before the status is read, the grant counts.
+ *
  * @param result of a statement that returns {@link transactionId}.
  */
 export async function confirmCommit(
@@ -41,7 +44,9 @@ export async function confirmCommit(
   result: unknown,
   remedy: string,
 ): Promise<void> {
-  if ((result as PgResult).isCommitted) return;
+  const { isCommitted } = result as PgResult;
+  if (isCommitted) return;
+  if (isCommitted === false) throw uncommitted(remedy, true);
   const { xid } = Object(rowsOf(result)[0]);
   const read = async () =>
     String(columnOf(await query(readStatus, [String(xid)]).catch(throwAfterWrite))[0]);
