@@ -5,12 +5,12 @@
 import { CachedReading } from '../shared/eviction.js';
 import { Exchange, type MemcacheClient } from './client/exchange.js';
 import { ReopenedConnections } from './client/reopened.js';
-import { checkServers, copyOf } from './client/servers.js';
+import { canCopy, copyOf } from './client/servers.js';
 import { Items } from './items.js';
 
 export type Stats = Partial<Record<string, string>>;
 
-/** The size of the chunk for a lock with the longest key, with the default growth factor. */
+/** The size of the chunk for a lock with the longest key, with the default growth factor. With `-n`, even the first size can be larger. */
 const maxLockBytes = 384;
 
 /** The counters in the client's reply to `stats`, with or without an argument. */
@@ -27,7 +27,7 @@ export function statsIn(reply: unknown): Stats {
 export function countEvictedLocks(stats: Stats): number {
   const slabs = Object.keys(stats).flatMap((key) => /^(\d+):chunk_size$/.exec(key)?.[1] ?? []);
   return slabs
-    .filter((slab) => Number(stats[`${slab}:chunk_size`]) <= maxLockBytes)
+    .filter((slab) => slab === '1' || Number(stats[`${slab}:chunk_size`]) <= maxLockBytes)
     .map((slab) => Number(stats[`items:${slab}:evicted`] ?? 0))
     .reduce((sum, evicted) => sum + evicted, Number(stats.slab_reassign_evictions_nomem ?? 0));
 }
@@ -38,67 +38,77 @@ export const evictionRemedy =
 /** An application may create a store for each request, so all stores of a client share one reading. */
 const readings = new WeakMap<MemcacheClient, CachedReading>();
 
-/** Returns undefined for a client that hides its server, since that cannot be copied. */
+/** Returns undefined for a wrapper that hides the client or its server, since that cannot be copied. */
 export function evictionReadingOf(
   client: MemcacheClient,
   timeoutMs: number,
 ): CachedReading | undefined {
-  if (!readings.has(client) && checkServers(client)) {
+  if (!readings.has(client) && canCopy(client)) {
     const reader = new StatsReader(client, Math.ceil(timeoutMs / 2));
     readings.set(client, new CachedReading(() => reader.findFault(), timeoutMs / 5));
   }
   return readings.get(client);
 }
 
+/**
+ * twemproxy hangs up on `stats`, which would fail the application's commands. So a copy of the client asks first. The
+ * client itself asks once the copy has got an answer, or if no copy can reach the server.
+ */
 class StatsReader {
   readonly #client: MemcacheClient;
   readonly #timeoutMs: number;
-  /**
-   * twemproxy hangs up on `stats`, which would fail the application's commands. So a copy of the client asks first, and
-   * the client itself only once the copy has got an answer.
-   */
-  #hasAnswered = false;
-  #evicted = 0;
+  #peer: 'unknown' | 'server' | 'proxy' = 'unknown';
 
   constructor(client: MemcacheClient, timeoutMs: number) {
     this.#client = client;
     this.#timeoutMs = timeoutMs;
   }
 
+  /** A proxy that does not tell passes. An outage rejects. */
   async findFault(): Promise<string | undefined> {
-    await (this.#hasAnswered ? this.#readByClient() : this.#readByCopy());
-    if (this.#evicted === 0) return undefined;
-    return `Memcached has filled its memory, and evicted ${this.#evicted} items that may have been locks, so a lock can get two holders. ${evictionRemedy}`;
+    const evicted = await (this.#peer === 'server'
+      ? this.#countByClient()
+      : this.#identifyAndCount());
+    if (evicted === 0) return undefined;
+    return `Memcached has filled its memory, and evicted ${evicted} items that may have been locks, so a lock can get two holders. ${evictionRemedy}`;
   }
 
-  async #readByClient(): Promise<void> {
-    const connections = ReopenedConnections.of(this.#client);
-    const ask = (group: string) => new Exchange(this.#client, 'stats', group, connections).reply;
+  async #identifyAndCount(): Promise<number> {
+    // The ping opens the client's connection at once. Later, the application may already have called `shutdown()`.
+    const [evicted] = await Promise.all([this.#countByCopy(), ping(this.#client)]);
+    return evicted ?? (this.#peer === 'proxy' ? 0 : this.#countByClient());
+  }
+
+  /** Resolves to undefined if the copy gets no answer at all, as from a server that takes no more connections. */
+  async #countByCopy(): Promise<number | undefined> {
+    const copy = copyOf(this.#client, this.#timeoutMs);
+    let isReachable = false;
     try {
-      this.#evicted = await readCount(ask);
-    } catch (error) {
-      // The address may now lead to a proxy.
-      this.#hasAnswered = false;
-      throw error;
+      await ping(copy);
+      isReachable = true;
+      const evicted = await readCount((group) => copy.cmd(`stats ${group}`));
+      this.#peer = 'server';
+      return evicted;
+    } catch {
+      if (isReachable) this.#peer = 'proxy';
+      return undefined;
+    } finally {
+      copy.shutdown();
     }
   }
 
-  /**
-   * A server that does not tell keeps its last count, so a proxy passes. An outage must not pass, so the client itself has
-   * to answer a ping. That also opens its connection at once, before the application can have called `shutdown()`.
-   */
-  async #readByCopy(): Promise<void> {
-    const ping = new Items(this.#client).get('dlock:ping');
-    await Promise.all([ping, this.#askCopy().catch(() => {})]);
-  }
-
-  async #askCopy(): Promise<void> {
-    const copy = copyOf(this.#client, this.#timeoutMs);
-    const ask = (group: string) => copy.cmd(`stats ${group}`);
-    this.#evicted = await readCount(ask).finally(() => copy.shutdown());
-    this.#hasAnswered = true;
+  async #countByClient(): Promise<number> {
+    const connections = ReopenedConnections.of(this.#client);
+    const ask = (group: string) => new Exchange(this.#client, 'stats', group, connections).reply;
+    // After a failure, the address may lead to a proxy.
+    this.#peer = 'unknown';
+    const evicted = await readCount(ask);
+    this.#peer = 'server';
+    return evicted;
   }
 }
+
+const ping = (client: MemcacheClient) => new Items(client).get('dlock:ping');
 
 async function readCount(ask: (group: string) => Promise<unknown>): Promise<number> {
   const totals = statsIn(await ask(''));

@@ -39,10 +39,26 @@ interface OwnClient extends MemcacheClient {
   shutdown(): void;
 }
 
-/** Creates a client for the same server, with a connection of its own. */
+/** The class of memcache-client itself. A subclass may have another constructor, and a Proxy may wrap that. */
+function classOf(client: MemcacheClient): (new (options: object) => OwnClient) | undefined {
+  const prototypes: object[] = [];
+  for (let each = Object.getPrototypeOf(client); each; each = Object.getPrototypeOf(each))
+    prototypes.push(each);
+  const own = prototypes.findLast((each) =>
+    ['xsend', 'cmd'].every((name) => Object.hasOwn(each, name)),
+  );
+  return own?.constructor as never;
+}
+
+export function canCopy(client: MemcacheClient): boolean {
+  return checkServers(client) && classOf(client) !== undefined;
+}
+
+/** Creates a client for the same server, with a connection of its own. @throws TypeError unless `canCopy` is true. */
 export function copyOf(client: MemcacheClient, timeoutMs: number): OwnClient {
-  const options = { ...client.options, connectTimeout: timeoutMs, cmdTimeout: timeoutMs };
-  return new (Object(client).constructor)(options);
+  const Client = classOf(client);
+  if (!Client) throw new TypeError('the client cannot be copied');
+  return new Client({ ...client.options, connectTimeout: timeoutMs, cmdTimeout: timeoutMs });
 }
 
 /** The `host:port` of the client's only server. An IPv6 address has no brackets. */

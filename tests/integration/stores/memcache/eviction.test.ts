@@ -8,7 +8,7 @@ import { openStore } from 'dlock-js/open';
 import { MemcacheClient } from 'memcache-client';
 import { eventually, isFree } from '../../../../src/testing/fixture.js';
 import { say } from '../../../support/memcached-talk.js';
-import { startProxy } from '../../../support/proxy/proxy.js';
+import { passOn, startProxy } from '../../../support/proxy/proxy.js';
 import { startTwemproxy } from '../../../support/servers/twemproxy.js';
 import { startMemcached } from '../../../support/servers.js';
 
@@ -105,6 +105,30 @@ describe('Memcached', { concurrency: true }, () => {
     await assert.rejects(store.acquire('import', 'token', 1_000));
     proxy.accept();
     await assert.rejects(tryAcquire(store, 'import'), refusal);
+  });
+
+  test('is refused if it takes no further connection', async () => {
+    await using server = await startSmall();
+    await fill(server.address);
+    let connections = 0;
+    await using proxy = await startProxy(server.port, (link) =>
+      connections++ ? link.cut() : passOn(link),
+    );
+    using client = connect(`127.0.0.1:${proxy.port}`);
+    await client.version();
+    await assert.rejects(tryAcquire(new MemcacheStore(client, { timeout }), 'import'), refusal);
+  });
+
+  test('is refused through a subclass, and if its smallest items are large', async () => {
+    await using server = await startMemcached(['-m', '2', '-n', '400']);
+    await fill(server.address);
+    const client = new (class extends MemcacheClient {
+      constructor(address: string) {
+        super({ server: address, cmdTimeout: timeout });
+      }
+    })(server.address);
+    using _client = { [Symbol.dispose]: () => client.shutdown() };
+    await assert.rejects(tryAcquire(new MemcacheStore(client, { timeout }), 'import'), refusal);
   });
 
   test("passes behind twemproxy, which does not hang up on the application's commands", async () => {
