@@ -8,7 +8,7 @@
 import { reasonOf } from '../../base/errors/errors.js';
 import { clock } from '../../base/time/clock.js';
 import { CachedReading, evictionRefusal, isExempt, readingTtlMs } from '../shared/eviction.js';
-import type { RedisAccess } from './clients/access.js';
+import { isUnwrapped, type RedisAccess } from './clients/access.js';
 
 /** What the error of a command says if the user lacks the permission. The words depend on the server and its version. */
 const denials = ['NOPERM', 'no permissions', "script can't run"];
@@ -60,24 +60,32 @@ const enoughLocks = 256;
 /** Sends the script of an attempt, with or without the argument `checksEviction`. */
 type SendAttempt = (checksEviction: boolean) => Promise<unknown>;
 
+/**
+ * The readings for servers that forbid INFO in scripts. An application may create a store for each request, so the stores
+ * of a client share one, unless that client may lead to several servers.
+ */
+const plainInfos = new WeakMap<object, CachedReading>();
+
 export class EvictionCheck {
   readonly #access: RedisAccess;
   readonly #timeoutMs: number;
   /** The names of the locks whose servers have lately passed. */
   readonly #passed = new Set<string>();
   #forgetAt = -Infinity;
-  /** Set once a script was forbidden to run INFO. */
-  #plainInfo: CachedReading | undefined;
+  /** The key in `plainInfos`. */
+  readonly #owner: object;
 
   constructor(access: RedisAccess, timeoutMs: number) {
     this.#access = access;
     this.#timeoutMs = timeoutMs;
+    this.#owner = isUnwrapped(access.client) ? access.client : this;
   }
 
   /** Resolves to the reply to the attempt, or rejects if the server is refused. */
   attempt(name: string, token: string, send: SendAttempt): Promise<unknown> {
     if (isExempt(name, token)) return send(false);
-    if (this.#plainInfo) return this.#plainInfo.check()?.then(() => send(false)) ?? send(false);
+    const plainInfo = plainInfos.get(this.#owner);
+    if (plainInfo) return plainInfo.check()?.then(() => send(false)) ?? send(false);
     if (!this.#isDue(name)) return send(false);
     return send(true).then((reply) => {
       const [, verdict, detail = ''] = /^(evicts|unread) (.*)/.exec(`${reply}`) ?? [];
@@ -88,7 +96,9 @@ export class EvictionCheck {
       this.#passed.clear();
       if (!detail.includes(forbiddenInScripts))
         throw evictionRefusal(verdict === 'evicts' ? evicts(detail) : infoDenied);
-      this.#plainInfo ??= new CachedReading(() => this.#readPlainInfo(), this.#timeoutMs / 5);
+      const read = () => this.#readPlainInfo();
+      if (!plainInfos.has(this.#owner))
+        plainInfos.set(this.#owner, new CachedReading(read, this.#timeoutMs / 5));
       return this.attempt(name, token, send);
     });
   }

@@ -148,6 +148,14 @@ describe('if scripts may not call INFO', () => {
     await assert.rejects(tryAcquire(store, 'import'), denied);
   });
 
+  test('the stores of one client share a plain INFO', async () => {
+    await using server = await startForbidding([]);
+    await using client = await connected(clients['node-redis 6'](server.url));
+    for (let order = 0; order < 30; order++)
+      assert.ok(await isFree(client.createStore({ timeout }), 'import'));
+    assert.ok(server.countInfo() < 10, `${server.countInfo()} times`);
+  });
+
   test('many attempts share a plain INFO, which is sent again later', async () => {
     await using server = await startForbidding([]);
     await using store = await openStore(server.url, { timeout });
