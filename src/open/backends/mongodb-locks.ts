@@ -45,7 +45,7 @@ export class MongoLocks implements MongoCollection, Probe {
     const slot: PooledConnection = {
       // Requests that have just got their slots go first. Otherwise one of them would get the new connection.
       open: () => new Promise((resolve) => setImmediate(resolve)),
-      ping: () => this.#logins.timeLogin(this.#hello()),
+      ping: () => this.#logins.logIn(() => this.#hello()),
       judge: (error) => (this.isAnswer(error) ? 'working' : 'broken'),
     };
     const available = countIdle(client);

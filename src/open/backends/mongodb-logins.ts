@@ -6,12 +6,16 @@
  * 2. The logins keep the server busy, so requests time out. The driver closes their connections.
  * 3. More requests wait, and the pool opens more connections.
  *
- * As in TCP's slow start, each fast login allows one more at a time. A slow one resets that window, and starts a backoff.
+ * As in TCP's slow start, each fast login allows one more at a time. One that overloads the server resets that window, and
+ * starts a backoff.
  */
 import { clock } from '../../base/time/clock.js';
 
 /** A login with TLS and a password takes fewer round trips than this, so a distant server does not count as slow. */
 const maxRoundTrips = 10;
+
+/** A ping shows an overload if it takes more than this time, and more than this many round trips. */
+const [slowPingMs, slowPingRoundTrips] = [50, 4];
 
 /** The backoff is this many times as long as the slow login, which leaves most of the server's time to requests. */
 const backoffFactor = 3;
@@ -41,12 +45,20 @@ export class LoginWindow {
     return answer;
   }
 
-  async timeLogin(login: Promise<unknown>): Promise<void> {
+  /** @param ping makes the driver log in if all its connections are busy. */
+  async logIn(ping: () => Promise<unknown>): Promise<void> {
+    const loginMs = await this.#time(ping);
+    // A login may be slow by nature, or have spanned an outage. Only an overloaded server also delays the next ping.
+    const isOverloaded =
+      loginMs > Math.max(this.#slowAfterMs, maxRoundTrips * this.#roundTripMs) &&
+      (await this.#time(ping)) > Math.max(slowPingMs, slowPingRoundTrips * this.#roundTripMs);
+    this.#size = isOverloaded ? 1 : this.#size + 1;
+    if (isOverloaded) this.#backoffEndsAt = clock.monotonic() + backoffFactor * loginMs;
+  }
+
+  async #time(ping: () => Promise<unknown>): Promise<number> {
     const startedAt = clock.monotonic();
-    await this.timeRequest(login);
-    const loginMs = clock.monotonic() - startedAt;
-    const isSlow = loginMs > Math.max(this.#slowAfterMs, maxRoundTrips * this.#roundTripMs);
-    this.#size = isSlow ? 1 : this.#size + 1;
-    if (isSlow) this.#backoffEndsAt = clock.monotonic() + backoffFactor * loginMs;
+    await this.timeRequest(ping());
+    return clock.monotonic() - startedAt;
   }
 }
