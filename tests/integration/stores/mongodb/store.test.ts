@@ -366,7 +366,7 @@ async function testMongodb(): Promise<void> {
       assert.equal(await settled(merging, { wait: '20s' }), true, 'no release is retried');
       await (await acquire(merging, 'job')).release();
       await assert.rejects(acquire(merging, 'JOB'), /without a collation/);
-      await settled(merging);
+      assert.equal(await settled(merging, { wait: '20s' }), true, 'nor after a grant');
       assert.ok(await (await acquire(merging, 'job', { wait: 0 })).release(), 'no orphan is left');
     });
 
