@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { LockStore } from 'dlock-js';
 import { pause } from '../../../src/base/time/clock.js';
+import { doneToken } from '../../../src/base/token-format.js';
 import type { ClientContext, Probe } from '../../../src/open/backend.js';
 import { ManagedStore } from '../../../src/open/managed-store.js';
 import { useFakeClock } from '../../support/fake-clock.js';
@@ -110,6 +111,17 @@ test('a cluster that answers renewals slowly, but in time, is not pinged', async
   const { store, first } = await connectedStore({ pingNodes: async () => {} });
   Object.assign(first, { extend: () => pause(700).then(() => true) });
   for (let round = 0; round < 2; round++) await clock.passing(store.extend('job', 'token', 3_000));
+  assert.deepEqual(first.pings, []);
+});
+
+test('a slow look for a marker is no urgent renewal, and causes no ping', async () => {
+  const { store, first, send } = await connectedStore();
+  const slow = () => pause(700).then(() => false);
+  Object.assign(first, { extend: slow });
+  const looking = store.extend('marker', doneToken, 1);
+  await clock.advance(300);
+  await send('beside');
+  await clock.passing(looking);
   assert.deepEqual(first.pings, []);
 });
 
