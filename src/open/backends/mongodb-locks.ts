@@ -26,6 +26,7 @@ export class MongoLocks implements MongoCollection, Probe {
   /** `MongoStore` reads the client's settings and state from it. */
   readonly db: Db;
   readonly #collection: MongoCollection;
+  readonly #timeout: number;
   readonly #connectTimeout: number;
   readonly #logins: LoginWindow;
   readonly #pool: Pool<PooledConnection>;
@@ -40,6 +41,7 @@ export class MongoLocks implements MongoCollection, Probe {
   ) {
     this.db = client.db(collection.dbName);
     this.#collection = collection;
+    this.#timeout = timeout;
     this.#connectTimeout = connectTimeout;
     this.#logins = new LoginWindow(graceOf(timeout));
     const slot: PooledConnection = {
@@ -63,15 +65,17 @@ export class MongoLocks implements MongoCollection, Probe {
   }
 
   findOneAndUpdate(filter: object, update: object[], options: object): Promise<unknown> {
-    return this.#send(options, () => this.#collection.findOneAndUpdate(filter, update, options));
+    return this.#send(options, (options) =>
+      this.#collection.findOneAndUpdate(filter, update, options),
+    );
   }
 
   updateOne(filter: object, update: object, options: object): Promise<unknown> {
-    return this.#send(options, () => this.#collection.updateOne(filter, update, options));
+    return this.#send(options, (options) => this.#collection.updateOne(filter, update, options));
   }
 
   replaceOne(filter: object, next: object, options: object): Promise<unknown> {
-    return this.#send(options, () => this.#collection.replaceOne(filter, next, options));
+    return this.#send(options, (options) => this.#collection.replaceOne(filter, next, options));
   }
 
   watch(pipeline: object[], options?: object): ReturnType<MongoCollection['watch']> {
@@ -117,11 +121,16 @@ export class MongoLocks implements MongoCollection, Probe {
     return this.#pool.close();
   }
 
+  /**
+   * The driver closes the connection of a request that is aborted. In a long queue, each request would get its connection
+   * just before its time is up, and so cost a login. So the store's signal ends only the wait for a connection.
+   */
   #send(
     options: { readonly signal?: AbortSignal },
-    request: () => Promise<unknown>,
+    request: (options: object) => Promise<unknown>,
   ): Promise<unknown> {
-    return this.#pool.use(() => this.#logins.timeRequest(request()), undefined, options.signal);
+    const send = () => abortAfter(this.#timeout, (signal) => request({ ...options, signal }));
+    return this.#pool.use(() => this.#logins.timeRequest(send()), undefined, options.signal);
   }
 
   #hello(): Promise<{ readonly isWritablePrimary?: unknown }> {

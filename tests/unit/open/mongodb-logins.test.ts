@@ -1,7 +1,9 @@
-/** How many logins an opened store on MongoDB sends at once. */
+/** How an opened store spares a slow MongoDB its logins. */
 import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
 import { test } from 'node:test';
 import { pause, clock as storeClock } from '../../../src/base/time/clock.js';
+import { MongoLocks } from '../../../src/open/backends/mongodb-locks.js';
 import { LoginWindow } from '../../../src/open/backends/mongodb-logins.js';
 import { useFakeClock } from '../../support/fake-clock.js';
 
@@ -34,4 +36,24 @@ test('a login to a distant server does not count as slow', async () => {
 
 test('a slow login does not count if the server then answers at once', async () => {
   assert.deepEqual(await windowAfter(1, [3_000, 3_000]), { size: 3, backoffMs: 0 });
+});
+
+test('a request that has a connection gets a whole timeout, since an abort costs that connection', async () => {
+  const db = () => ({ command: async () => ({}) });
+  const client = Object.assign(new EventEmitter(), { db, options: { maxPoolSize: 1 } });
+  const { promise: sent, resolve } = Promise.withResolvers<AbortSignal>();
+  const updateOne = (_filter: object, _update: object, { signal }: { signal: AbortSignal }) => {
+    resolve(signal);
+    return pause(5_500);
+  };
+  const locks = new MongoLocks(client as never, { updateOne } as never, 5_000, 5_000);
+  const ofStore = new AbortController();
+  const answer = locks.updateOne({}, {}, { signal: ofStore.signal });
+  const ofDriver = await sent;
+  ofStore.abort();
+  await clock.advance(4_000);
+  assert.equal(ofDriver.aborted, false);
+  await clock.passing(answer);
+  assert.equal(ofDriver.aborted, true);
+  await clock.passing(locks.close());
 });
