@@ -273,7 +273,7 @@ describe('the client', () => {
     await using pool = openPool(await databaseWith(table), { max: 2 });
     for (const client of [await pool.connect(), await pool.connect()])
       await client.query('BEGIN').finally(() => client.release());
-    await assertFinds(new PostgresStore(pool), { uncommitted: /refuses.*open transaction/ });
+    await assertFinds(new PostgresStore(pool), { uncommitted: /open transaction.*refuses/ });
   });
 });
 
