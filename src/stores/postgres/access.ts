@@ -69,12 +69,8 @@ export function accessTo(
 }
 
 function commitGuardOf(client: object, query: PostgresQuery): CommitGuard {
-  const library = sqlLibraryOf(client);
-  // Performance: postgres.js needs a second round trip for a statement with a parameter.
-  const withLiteral: PostgresQuery = (text, [id]) =>
-    query(text.replace('$1', `${BigInt(`${id}`)}`), []);
-  const ask = library === 'postgres' ? withLiteral : query;
-  if (library) return { confirm: (result) => confirmCommit(ask, result, endEachTransaction) };
+  if (sqlLibraryOf(client))
+    return { confirm: (result) => confirmCommit(query, result, endEachTransaction) };
   return {
     async beforeGrant() {
       if (await joinsTransaction(query)) throw uncommitted(keepOutOfTransactions);

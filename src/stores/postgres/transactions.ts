@@ -24,7 +24,10 @@ export interface PgResult {
   readonly isCommitted?: boolean | undefined;
 }
 
-/** FOR UPDATE makes a proxy that splits reads from writes ask the primary. A replica may not know the id yet. */
+/**
+ * FOR UPDATE makes a proxy that splits reads from writes ask the primary. A replica may not know the id yet. The id must
+ * stay a parameter: without one, postgres.js pipelines further queries behind the statement, which hangs behind PgBouncer.
+ */
 const readStatus = 'SELECT txid_status(CAST(CAST($1 AS text) AS bigint)) AS status FOR UPDATE';
 
 /** The backoff while a transaction is in progress, since its COMMIT may be on the way. */
