@@ -31,34 +31,56 @@ export async function confirmCommit(query: Query, answer: unknown): Promise<void
   const status = statusOf(answer);
   // A proxy that knows no probe passes.
   const unlessUnsupported = (error: unknown) =>
-    isUnsupported(error) ? false : Promise.reject(error);
-  const isOpen =
+    isUnsupported(error) ? 'none' : Promise.reject(error);
+  const isCommitted =
     status === undefined
-      ? await hasOpenTransaction(query).catch(unlessUnsupported)
-      : isUncommitted(status);
-  if (isOpen) throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
+      ? (await probeOfGrants.run(query).catch(unlessUnsupported)) === 'none'
+      : !isUncommitted(status);
+  if (!isCommitted) throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
 }
 
-/** How many savepoints the probes of this process have released. */
-let releasedSavepoints = 0;
+/** Whether the function that was passed to `recordIn` sends its statements in one open transaction. */
+export async function hasOpenTransaction(query: Query): Promise<boolean> {
+  return (await probeOfRecords.run(query)) === 'open';
+}
 
 /**
- * Whether `query` sends its statements in one open transaction. It sets a savepoint, and looks for it with the next
- * statement. That also works through proxies such as Vitess, which acknowledge SET TRANSACTION without asking the server.
+ * Sets a savepoint, and looks for it with the next statement. That also works through proxies such as Vitess, which
+ * acknowledge SET TRANSACTION without asking the server.
  *
  * Concurrent probes in one transaction disturb each other: A and B set the savepoint, A releases it, and B misses it.
  * Distinct names would not help, since a release also removes all later savepoints. So if another probe has released one
  * meanwhile, B probes again, unless SET TRANSACTION shows that it is in no transaction.
  */
-export async function hasOpenTransaction(query: Query): Promise<boolean> {
-  for (;;) {
-    const releasedBefore = releasedSavepoints;
-    if (await findsSavepoint(query)) break;
-    if (releasedSavepoints === releasedBefore || !(await isInTransaction(query))) return false;
+class SavepointProbe {
+  readonly #maxRounds: number;
+  #releases = 0;
+
+  constructor(maxRounds: number) {
+    this.#maxRounds = maxRounds;
   }
-  releasedSavepoints++;
-  return true;
+
+  /** Resolves to `unknown` if there is a transaction, which may be one for each statement. */
+  async run(query: Query): Promise<'open' | 'none' | 'unknown'> {
+    for (let round = 0; round < this.#maxRounds; round++) {
+      const releasesBefore = this.#releases;
+      if (await findsSavepoint(query)) {
+        this.#releases++;
+        return 'open';
+      }
+      if (this.#releases === releasesBefore || !(await isInTransaction(query))) return 'none';
+    }
+    return 'unknown';
+  }
 }
+
+const probeOfGrants = new SavepointProbe(3);
+
+/**
+ * `recordIn` releases a savepoint each time, which must not disturb the probes of grants. Of its concurrent calls in one
+ * transaction, one succeeds in each round.
+ */
+const probeOfRecords = new SavepointProbe(100);
 
 async function findsSavepoint(query: Query): Promise<boolean> {
   try {

@@ -198,11 +198,14 @@ test('a function whose results show a transaction is refused, even if it commits
   await settled(store);
 });
 
-/** A function without the server's status, behind a proxy that acknowledges SET TRANSACTION itself. */
+/** A function without the server's status, by default behind a proxy that acknowledges SET TRANSACTION itself. */
 const withoutStatus =
-  (send: Query): Query =>
+  (send: Query, hasProxy = true): Query =>
   async (text, values) => {
-    const [result] = (await send(text.replace(/^SET TRANSACTION.*/, 'DO 0'), values)) as unknown[];
+    const [result] = (await send(
+      hasProxy ? text.replace(/^SET TRANSACTION.*/, 'DO 0') : text,
+      values,
+    )) as unknown[];
     return Array.isArray(result) ? result : { insertId: Object(result).insertId };
   };
 
@@ -237,6 +240,22 @@ test('a caller in a transaction does not get a sound function refused', async ()
     );
     assert.equal((await sound.acquire(randomUUID(), 'token', 60_000)).granted, true);
   });
+});
+
+test('calls of recordIn do not disturb a function without the status that commits each statement', async () => {
+  const store = new MysqlStore(
+    withoutStatus(async (text, values) => {
+      if (text.startsWith('RELEASE')) {
+        const name = randomUUID();
+        await witness.acquire(name, 'token', 60_000);
+        await throughMysql2('query')((query) =>
+          witness.record(query, name, 'token', 'done', 1_000),
+        );
+      }
+      return throughMysql2('query')((query) => query(text, values));
+    }, false),
+  );
+  assert.equal((await store.acquire(randomUUID(), 'token', 60_000)).granted, true);
 });
 
 test('a probe that fails does not confirm a grant', async () => {
