@@ -130,7 +130,7 @@ export class MongoLocks implements MongoCollection, Probe {
     request: (options: object) => Promise<unknown>,
   ): Promise<unknown> {
     const send = () => abortAfter(this.#timeout, (signal) => request({ ...options, signal }));
-    return this.#pool.use(() => this.#logins.timeRequest(send()), undefined, options.signal);
+    return this.#pool.use(() => this.#logins.observe(send()), undefined, options.signal);
   }
 
   #hello(): Promise<{ readonly isWritablePrimary?: unknown }> {

@@ -23,6 +23,7 @@ const backoffFactor = 3;
 export class LoginWindow {
   readonly #slowAfterMs: number;
   #roundTripMs = Infinity;
+  #answers = 0;
   #size = 1;
   /** By the monotonic clock. */
   #backoffEndsAt = -Infinity;
@@ -37,28 +38,33 @@ export class LoginWindow {
     return inFlight < this.#size ? this.#backoffEndsAt : Infinity;
   }
 
-  /** Measures the round trip to the server, as the time of its fastest answer. */
-  async timeRequest<T>(request: Promise<T>): Promise<T> {
-    const startedAt = clock.monotonic();
-    const answer = await request;
-    this.#roundTripMs = Math.min(this.#roundTripMs, clock.monotonic() - startedAt);
-    return answer;
+  /** Records the answer to a request of the store, and passes it on. */
+  async observe<T>(request: Promise<T>): Promise<T> {
+    await this.#time(request);
+    this.#answers++;
+    return request;
   }
 
   /** @param ping makes the driver log in if all its connections are busy. */
   async logIn(ping: () => Promise<unknown>): Promise<void> {
-    const loginMs = await this.#time(ping);
-    // A login may be slow by nature, or have spanned an outage. Only an overloaded server also delays the next ping.
+    const answersBefore = this.#answers;
+    const loginMs = await this.#time(ping());
     const isOverloaded =
       loginMs > Math.max(this.#slowAfterMs, maxRoundTrips * this.#roundTripMs) &&
-      (await this.#time(ping)) > Math.max(slowPingMs, slowPingRoundTrips * this.#roundTripMs);
+      // Without any answer, the requests hang, as behind a transaction. Other locks and renewals then need connections.
+      this.#answers > answersBefore &&
+      // A login may be slow by nature, or have spanned an outage. Only an overloaded server also delays the next ping.
+      (await this.#time(ping())) > Math.max(slowPingMs, slowPingRoundTrips * this.#roundTripMs);
     this.#size = isOverloaded ? 1 : this.#size + 1;
     if (isOverloaded) this.#backoffEndsAt = clock.monotonic() + backoffFactor * loginMs;
   }
 
-  async #time(ping: () => Promise<unknown>): Promise<number> {
+  /** Resolves to the milliseconds until the answer. The fastest answer counts as the round trip to the server. */
+  async #time(request: Promise<unknown>): Promise<number> {
     const startedAt = clock.monotonic();
-    await this.timeRequest(ping());
-    return clock.monotonic() - startedAt;
+    await request;
+    const elapsedMs = clock.monotonic() - startedAt;
+    this.#roundTripMs = Math.min(this.#roundTripMs, elapsedMs);
+    return elapsedMs;
   }
 }

@@ -9,12 +9,18 @@ import { useFakeClock } from '../../support/fake-clock.js';
 
 const clock = useFakeClock();
 
-async function windowAfter(roundTripMs: number, loginsMs: number[], pingMs = roundTripMs) {
+async function windowAfter(
+  roundTripMs: number,
+  loginsMs: number[],
+  pingMs = roundTripMs,
+  isAnswering = true,
+) {
   const window = new LoginWindow(500);
-  await clock.passing(window.timeRequest(pause(roundTripMs)));
+  await clock.passing(window.observe(pause(roundTripMs)));
   for (const ms of loginsMs) {
     const times = [ms];
-    await clock.passing(window.logIn(() => pause(times.pop() ?? pingMs)));
+    const login = window.logIn(() => pause(times.pop() ?? pingMs));
+    await clock.passing(Promise.all([login, isAnswering && window.observe(pause(ms / 2))]));
   }
   const size = [0, 1, 2, 3, 4].findIndex((inFlight) => window.nextLoginAt(inFlight) === Infinity);
   return { size, backoffMs: Math.max(0, window.nextLoginAt(0) - storeClock.monotonic()) };
@@ -36,6 +42,10 @@ test('a login to a distant server does not count as slow', async () => {
 
 test('a slow login does not count if the server then answers at once', async () => {
   assert.deepEqual(await windowAfter(1, [3_000, 3_000]), { size: 3, backoffMs: 0 });
+});
+
+test('a slow login does not count while all requests hang', async () => {
+  assert.deepEqual(await windowAfter(1, [1_000, 1_000], 200, false), { size: 3, backoffMs: 0 });
 });
 
 test('a request that has a connection gets a whole timeout, since an abort costs that connection', async () => {

@@ -9,7 +9,7 @@ export interface PoolSettings extends PoolSizes {
   readonly available?: () => number;
   /**
    * Slows the growth of a pool that has a connection: when it may begin a login beside those in flight, by the monotonic
-   * clock. It does not delay a login by rule 5 of the pool.
+   * clock.
    */
   readonly nextLoginAt?: (inFlight: number) => number;
 }
