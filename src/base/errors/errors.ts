@@ -103,7 +103,7 @@ export class StoreError extends DlockError {
   /** What the store was asked to do: `acquire`, `extend` or `release`. */
   readonly operation: Operation;
   /**
-   * Present if the store has refused its set-up, so that a retry does not help. It is a code of `checkStore`, such as
+   * Present if the store has refused its set-up, so that a retry alone does not help. It is a code of `checkStore`, such as
    * `eviction`, `uncommitted` or `table-missing`. Absent in an outage.
    */
   declare readonly refusal?: string;

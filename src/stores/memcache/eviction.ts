@@ -2,6 +2,7 @@
  * Refuses a server that has evicted items of a lock's size. Memcached has no setting to read: each server evicts once it
  * is full. So the store reads the counters of `stats`.
  */
+import { reasonOf } from '../../base/errors/errors.js';
 import { CachedReading } from '../shared/eviction.js';
 import { Exchange, type MemcacheClient } from './client/exchange.js';
 import { ReopenedConnections } from './client/reopened.js';
@@ -80,7 +81,7 @@ class StatsReader {
   }
 
   /** Resolves to undefined if the copy gets no answer at all, as from a server that takes no more connections. */
-  async #countByCopy(): Promise<number | undefined> {
+  async #countByCopy(isRetry = false): Promise<number | undefined> {
     const copy = copyOf(this.#client, this.#timeoutMs);
     let isReachable = false;
     try {
@@ -89,7 +90,10 @@ class StatsReader {
       const evicted = await readCount((group) => copy.cmd(`stats ${group}`));
       this.#peer = 'server';
       return evicted;
-    } catch {
+    } catch (error) {
+      // A server that stalls tells nothing about a proxy.
+      const isStalled = this.#peer === 'unknown' && /timeout/i.test(reasonOf(error));
+      if (isStalled && !isRetry) return this.#countByCopy(true);
       if (isReachable) this.#peer = 'proxy';
       return undefined;
     } finally {

@@ -119,6 +119,21 @@ describe('Memcached', { concurrency: true }, () => {
     await assert.rejects(tryAcquire(new MemcacheStore(client, { timeout }), 'import'), refusal);
   });
 
+  test('is refused although it stalls at the first stats', async () => {
+    await using server = await startSmall();
+    await fill(server.address);
+    let stalls = 0;
+    await using proxy = await startProxy(server.port, (link) => {
+      link.server.pipe(link.client);
+      link.client.on('close', link.cut).on('data', (bytes: Buffer) => {
+        if (!bytes.includes('stats') || stalls++ > 0) link.server.write(bytes);
+      });
+    });
+    using client = connect(`127.0.0.1:${proxy.port}`);
+    const store = new MemcacheStore(client, { timeout: 8_000 });
+    await assert.rejects(store.acquire('import', 'token', 1_000), /evicted/);
+  });
+
   test('is refused through a subclass, and if its smallest items are large', async () => {
     await using server = await startMemcached(['-m', '2', '-n', '400']);
     await fill(server.address);
