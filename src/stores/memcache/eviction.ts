@@ -45,7 +45,8 @@ export function evictionReadingOf(
   timeoutMs: number,
 ): CachedReading | undefined {
   if (!readings.has(client) && canCopy(client)) {
-    const reader = new StatsReader(client, Math.ceil(timeoutMs / 2));
+    // Two copies may time out, and the client must still answer within the attempt's timeout.
+    const reader = new StatsReader(client, Math.ceil(timeoutMs / 3));
     readings.set(client, new CachedReading(() => reader.findFault(), timeoutMs / 5));
   }
   return readings.get(client);
