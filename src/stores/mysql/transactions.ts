@@ -34,15 +34,21 @@ export async function confirmCommit(query: Query, answer: unknown): Promise<void
     isUnsupported(error) ? 'none' : Promise.reject(error);
   const isCommitted =
     status === undefined
-      ? (await probeOfGrants.run(query).catch(unlessUnsupported)) === 'none'
+      ? (await probe(query, maxRoundsForGrant).catch(unlessUnsupported)) === 'none'
       : !isUncommitted(status);
   if (!isCommitted) throw uncommitted(`${keepOutOfTransactions}, and leave autocommit on`, true);
 }
 
 /** Whether the function that was passed to `recordIn` sends its statements in one open transaction. */
 export async function hasOpenTransaction(query: Query): Promise<boolean> {
-  return (await probeOfRecords.run(query)) === 'open';
+  return (await probe(query, maxRoundsForRecord)) === 'open';
 }
+
+/** Of concurrent probes in one transaction, one succeeds in each round. A grant is refused either way. */
+const [maxRoundsForGrant, maxRoundsForRecord] = [3, 100];
+
+/** How many savepoints the probes of this process have released. */
+let releasedSavepoints = 0;
 
 /**
  * Sets a savepoint, and looks for it with the next statement. That also works through proxies such as Vitess, which
@@ -51,36 +57,20 @@ export async function hasOpenTransaction(query: Query): Promise<boolean> {
  * Concurrent probes in one transaction disturb each other: A and B set the savepoint, A releases it, and B misses it.
  * Distinct names would not help, since a release also removes all later savepoints. So if another probe has released one
  * meanwhile, B probes again, unless SET TRANSACTION shows that it is in no transaction.
+ *
+ * @returns `unknown` if there is a transaction, which may be one for each statement.
  */
-class SavepointProbe {
-  readonly #maxRounds: number;
-  #releases = 0;
-
-  constructor(maxRounds: number) {
-    this.#maxRounds = maxRounds;
-  }
-
-  /** Resolves to `unknown` if there is a transaction, which may be one for each statement. */
-  async run(query: Query): Promise<'open' | 'none' | 'unknown'> {
-    for (let round = 0; round < this.#maxRounds; round++) {
-      const releasesBefore = this.#releases;
-      if (await findsSavepoint(query)) {
-        this.#releases++;
-        return 'open';
-      }
-      if (this.#releases === releasesBefore || !(await isInTransaction(query))) return 'none';
+async function probe(query: Query, maxRounds: number): Promise<'open' | 'none' | 'unknown'> {
+  for (let round = 0; round < maxRounds; round++) {
+    const releasedBefore = releasedSavepoints;
+    if (await findsSavepoint(query)) {
+      releasedSavepoints++;
+      return 'open';
     }
-    return 'unknown';
+    if (releasedSavepoints === releasedBefore || !(await isInTransaction(query))) return 'none';
   }
+  return 'unknown';
 }
-
-const probeOfGrants = new SavepointProbe(3);
-
-/**
- * `recordIn` releases a savepoint each time, which must not disturb the probes of grants. Of its concurrent calls in one
- * transaction, one succeeds in each round.
- */
-const probeOfRecords = new SavepointProbe(100);
 
 async function findsSavepoint(query: Query): Promise<boolean> {
   try {

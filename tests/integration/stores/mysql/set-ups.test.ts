@@ -198,14 +198,11 @@ test('a function whose results show a transaction is refused, even if it commits
   await settled(store);
 });
 
-/** A function without the server's status, by default behind a proxy that acknowledges SET TRANSACTION itself. */
+/** A function without the server's status, behind a proxy that acknowledges SET TRANSACTION itself. */
 const withoutStatus =
-  (send: Query, hasProxy = true): Query =>
+  (send: Query): Query =>
   async (text, values) => {
-    const [result] = (await send(
-      hasProxy ? text.replace(/^SET TRANSACTION.*/, 'DO 0') : text,
-      values,
-    )) as unknown[];
+    const [result] = (await send(text.replace(/^SET TRANSACTION.*/, 'DO 0'), values)) as unknown[];
     return Array.isArray(result) ? result : { insertId: Object(result).insertId };
   };
 
@@ -242,20 +239,22 @@ test('a caller in a transaction does not get a sound function refused', async ()
   });
 });
 
-test('calls of recordIn do not disturb a function without the status that commits each statement', async () => {
-  const store = new MysqlStore(
-    withoutStatus(async (text, values) => {
+test('a call of recordIn in the same transaction does not hide it from a grant', async () => {
+  const name = randomUUID();
+  await witness.acquire(name, 'token', 60_000);
+  await throughMysql2('query')(async (inTransaction) => {
+    let recorded: Promise<boolean> | undefined;
+    const store = new MysqlStore(async (text, values) => {
       if (text.startsWith('RELEASE')) {
-        const name = randomUUID();
-        await witness.acquire(name, 'token', 60_000);
-        await throughMysql2('query')((query) =>
-          witness.record(query, name, 'token', 'done', 1_000),
-        );
+        recorded ??= witness.record(inTransaction, name, 'token', 'done', 1_000);
+        await recorded;
       }
-      return throughMysql2('query')((query) => query(text, values));
-    }, false),
-  );
-  assert.equal((await store.acquire(randomUUID(), 'token', 60_000)).granted, true);
+      const [result] = (await inTransaction(text, values)) as unknown[];
+      return Array.isArray(result) ? result : { insertId: Object(result).insertId };
+    });
+    await assert.rejects(store.acquire(randomUUID(), 'token', 60_000), /open transaction/);
+    assert.equal(await recorded, true);
+  });
 });
 
 test('a probe that fails does not confirm a grant', async () => {
