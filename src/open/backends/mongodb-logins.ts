@@ -8,6 +8,9 @@
  *
  * As in TCP's slow start, each fast login allows one more at a time. One that overloads the server resets that window, and
  * starts a backoff.
+ *
+ * Requests also wait if others hang, as behind a transaction. Renewals and other locks then need further connections at
+ * once. So nothing is held back while a request hangs: an overloaded server answers late, but roughly in order.
  */
 import { clock } from '../../base/time/clock.js';
 
@@ -20,50 +23,65 @@ const [slowPingMs, slowPingRoundTrips] = [50, 4];
 /** The backoff is this many times as long as the slow login, which leaves most of the server's time to requests. */
 const backoffFactor = 3;
 
+/** All points in time are by the monotonic clock. */
 export class LoginWindow {
-  readonly #slowAfterMs: number;
+  readonly #graceMs: number;
+  /** The store's requests, the oldest first. */
+  readonly #inFlight = new Set<{ readonly sentAt: number }>();
+  /** The time of the fastest answer. */
   #roundTripMs = Infinity;
-  #answers = 0;
+  #lastAnswerAt = -Infinity;
+  /** When the newest request or ping that has an answer was sent. */
+  #newestAnsweredAt = -Infinity;
   #size = 1;
-  /** By the monotonic clock. */
   #backoffEndsAt = -Infinity;
 
-  /** @param slowAfterMs a shorter login never counts as slow. */
-  constructor(slowAfterMs: number) {
-    this.#slowAfterMs = slowAfterMs;
+  /** @param graceMs a shorter login is never slow, and a shorter wait is no hang. */
+  constructor(graceMs: number) {
+    this.#graceMs = graceMs;
   }
 
-  /** When the next login may begin, by the monotonic clock. Infinity: not before one of those in flight has ended. */
-  nextLoginAt(inFlight: number): number {
-    return inFlight < this.#size ? this.#backoffEndsAt : Infinity;
+  /** When the next login may begin. Infinity: not before one of the `pendingLogins` has ended. */
+  nextLoginAt(pendingLogins: number): number {
+    if (this.#hasHangingRequest) return -Infinity;
+    if (pendingLogins >= this.#size) return Infinity;
+    // If all connections fall silent, only a new one can show whether their requests hang.
+    return Math.min(this.#backoffEndsAt, this.#lastAnswerAt + this.#graceMs);
   }
 
-  /** Records the answer to a request of the store, and passes it on. */
+  /** Follows a request of the store, and passes its result on. */
   async observe<T>(request: Promise<T>): Promise<T> {
-    await this.#time(request);
-    this.#answers++;
+    const entry = { sentAt: clock.monotonic() };
+    this.#inFlight.add(entry);
+    await this.#time(request).finally(() => this.#inFlight.delete(entry));
     return request;
   }
 
   /** @param ping makes the driver log in if all its connections are busy. */
   async logIn(ping: () => Promise<unknown>): Promise<void> {
-    const answersBefore = this.#answers;
     const loginMs = await this.#time(ping());
     const isOverloaded =
-      loginMs > Math.max(this.#slowAfterMs, maxRoundTrips * this.#roundTripMs) &&
-      // Without any answer, the requests hang, as behind a transaction. Other locks and renewals then need connections.
-      this.#answers > answersBefore &&
+      loginMs > Math.max(this.#graceMs, maxRoundTrips * this.#roundTripMs) &&
       // A login may be slow by nature, or have spanned an outage. Only an overloaded server also delays the next ping.
-      (await this.#time(ping())) > Math.max(slowPingMs, slowPingRoundTrips * this.#roundTripMs);
+      (await this.#time(ping())) > Math.max(slowPingMs, slowPingRoundTrips * this.#roundTripMs) &&
+      !this.#hasHangingRequest;
     this.#size = isOverloaded ? 1 : this.#size + 1;
     if (isOverloaded) this.#backoffEndsAt = clock.monotonic() + backoffFactor * loginMs;
   }
 
-  /** Resolves to the milliseconds until the answer. The fastest answer counts as the round trip to the server. */
+  /** Whether a much later request has overtaken one that is still in flight. */
+  get #hasHangingRequest(): boolean {
+    const [oldest] = this.#inFlight;
+    return oldest !== undefined && this.#newestAnsweredAt > oldest.sentAt + this.#graceMs;
+  }
+
+  /** Resolves to the milliseconds until the answer. */
   async #time(request: Promise<unknown>): Promise<number> {
-    const startedAt = clock.monotonic();
+    const sentAt = clock.monotonic();
     await request;
-    const elapsedMs = clock.monotonic() - startedAt;
+    this.#lastAnswerAt = clock.monotonic();
+    this.#newestAnsweredAt = Math.max(this.#newestAnsweredAt, sentAt);
+    const elapsedMs = this.#lastAnswerAt - sentAt;
     this.#roundTripMs = Math.min(this.#roundTripMs, elapsedMs);
     return elapsedMs;
   }

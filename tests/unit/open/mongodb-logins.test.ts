@@ -9,43 +9,57 @@ import { useFakeClock } from '../../support/fake-clock.js';
 
 const clock = useFakeClock();
 
-async function windowAfter(
-  roundTripMs: number,
-  loginsMs: number[],
-  pingMs = roundTripMs,
-  isAnswering = true,
-) {
+async function windowAfter(roundTripMs: number, loginsMs: number[], pingMs = roundTripMs) {
   const window = new LoginWindow(500);
   await clock.passing(window.observe(pause(roundTripMs)));
   for (const ms of loginsMs) {
     const times = [ms];
-    const login = window.logIn(() => pause(times.pop() ?? pingMs));
-    await clock.passing(Promise.all([login, isAnswering && window.observe(pause(ms / 2))]));
+    await clock.passing(window.logIn(() => pause(times.pop() ?? pingMs)));
   }
-  const size = [0, 1, 2, 3, 4].findIndex((inFlight) => window.nextLoginAt(inFlight) === Infinity);
-  return { size, backoffMs: Math.max(0, window.nextLoginAt(0) - storeClock.monotonic()) };
+  return window;
+}
+
+/** How many logins may be in flight now. */
+const allowedBy = (window: LoginWindow) =>
+  [0, 1, 2, 3, 4].filter((pending) => window.nextLoginAt(pending) <= storeClock.monotonic()).length;
+
+const overloaded = () => windowAfter(1, [400, 400, 1_000], 200);
+
+async function answerFor(window: LoginWindow, ms: number): Promise<void> {
+  for (let passed = 0; passed < ms; passed += 100) await clock.passing(window.observe(pause(100)));
 }
 
 test('each fast login allows one more at a time', async () => {
-  assert.deepEqual(await windowAfter(1, [400, 400]), { size: 3, backoffMs: 0 });
+  assert.equal(allowedBy(await windowAfter(1, [400, 400])), 3);
 });
 
 test('a slow login to an overloaded server allows only one at a time, after a backoff', async () => {
-  const { size, backoffMs } = await windowAfter(1, [400, 400, 1_000], 200);
-  assert.equal(size, 1);
-  assert.ok(backoffMs > 2_500 && backoffMs < 3_500, `${backoffMs} ms`);
+  const window = await overloaded();
+  await answerFor(window, 2_000);
+  assert.equal(allowedBy(window), 0);
+  await answerFor(window, 1_500);
+  assert.equal(allowedBy(window), 1);
 });
 
 test('a login to a distant server does not count as slow', async () => {
-  assert.deepEqual(await windowAfter(200, [1_500, 1_500], 1_500), { size: 3, backoffMs: 0 });
+  assert.equal(allowedBy(await windowAfter(200, [1_500, 1_500], 1_500)), 3);
 });
 
 test('a slow login does not count if the server then answers at once', async () => {
-  assert.deepEqual(await windowAfter(1, [3_000, 3_000]), { size: 3, backoffMs: 0 });
+  assert.equal(allowedBy(await windowAfter(1, [3_000, 3_000])), 3);
 });
 
-test('a slow login does not count while all requests hang', async () => {
-  assert.deepEqual(await windowAfter(1, [1_000, 1_000], 200, false), { size: 3, backoffMs: 0 });
+test('the backoff ends if the connections fall silent', async () => {
+  const window = await overloaded();
+  await clock.advance(600);
+  assert.equal(allowedBy(window), 1);
+});
+
+test('no login is held back while a request hangs', async () => {
+  const window = await overloaded();
+  void window.observe(new Promise(() => {}));
+  await answerFor(window, 800);
+  assert.equal(allowedBy(window), 5);
 });
 
 test('a request that has a connection gets a whole timeout, since an abort costs that connection', async () => {
