@@ -10,7 +10,10 @@
  * starts a backoff.
  *
  * Requests also wait if others hang, as behind a transaction. Renewals and other locks then need further connections at
- * once. So nothing is held back while a request hangs: an overloaded server answers late, but roughly in order.
+ * once. An overloaded server answers late, but roughly in order. So nothing is held back once a much later request has
+ * overtaken one that is still in flight.
+ *
+ * Not handled: during a backoff, it takes up to a second to notice a hang, which can cost a lease with a very short ttl.
  */
 import { clock } from '../../base/time/clock.js';
 
@@ -41,7 +44,7 @@ export class LoginWindow {
     this.#graceMs = graceMs;
   }
 
-  /** When the next login may begin. Infinity: not before one of the `pendingLogins` has ended. */
+  /** When the next login may begin. Infinity: not before something changes. */
   nextLoginAt(pendingLogins: number): number {
     if (this.#hasHangingRequest) return -Infinity;
     if (pendingLogins >= this.#size) return Infinity;
