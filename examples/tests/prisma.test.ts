@@ -10,12 +10,13 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { inspect } from 'node:util';
 import { PrismaPg } from '@prisma/adapter-pg';
-import { once, tryAcquire } from 'dlock-js';
+import { once, settled, tryAcquire } from 'dlock-js';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { altered, eventually } from '../../src/testing/fixture.js';
 import { testStore } from '../../src/testing/index.js';
 import { postgresRecipe } from '../../tests/integration/docs/orm-recipes.js';
-import { openSchema } from '../../tests/support/servers/postgres.js';
+import { startPgBouncer } from '../../tests/support/servers/pgbouncer.js';
+import { openSchema, startPostgres } from '../../tests/support/servers/postgres.js';
 import { PrismaClient } from '../prisma/client/client.js';
 import { refreshReport, storeOver } from '../prisma-fence.js';
 
@@ -120,4 +121,28 @@ test('the error for a refused login has no password', async (t) => {
   const shown = inspect(error, { depth: null, showHidden: true, maxStringLength: null });
   assert.match(shown, /^StoreError.*stranger/s);
   assert.ok(!shown.includes(url.password), shown);
+});
+
+test('the recipe and recordIn work behind PgBouncer', async () => {
+  await using server = await startPostgres();
+  await using bouncer = await startPgBouncer(server.port);
+  const pooled = new PrismaClient({ adapter: new PrismaPg({ connectionString: bouncer.url }) });
+  await using _pooled = { [Symbol.asyncDispose]: () => pooled.$disconnect() };
+  await pooled.$executeRawUnsafe(schema());
+  const locks = postgresRecipe('Prisma', { prisma: pooled });
+  const lease = await tryAcquire(locks, 'import');
+  assert.equal(await tryAcquire(locks, 'import'), null);
+  await lease?.extend();
+  assert.equal(await lease?.release(), true);
+  // The body fails after its commit, so only recordIn can have recorded the period.
+  const report = () =>
+    once(locks, 'report', '2026-11-24', async (_lease, run) => {
+      await pooled.$transaction((tx) =>
+        run.recordIn((text, values) => tx.$queryRawUnsafe(text, ...values)),
+      );
+      throw new Error('committed');
+    });
+  await assert.rejects(report(), /^Error: committed$/);
+  assert.deepEqual(await report(), { ran: false, reason: 'done' });
+  await settled(locks);
 });
