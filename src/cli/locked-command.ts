@@ -35,15 +35,13 @@ export class LockedCommand {
   readonly released: Promise<unknown>;
   readonly #named: NamedStore;
   readonly #context: RunContext;
-  #onStart = (_: Promise<ExitStatus | undefined>) => {};
+  readonly #start = Promise.withResolvers<ExitStatus | undefined>();
 
   /** Begins at once. */
   constructor(named: NamedStore, context: RunContext) {
     this.#named = named;
     this.#context = context;
-    this.ended = new Promise((resolve) => {
-      this.#onStart = resolve;
-    });
+    this.ended = this.#start.promise;
     context.reporter.holdersOf = (name) => this.#holdersOf(name);
     this.finished = this.#openAndRun();
     // When `finished` settles, the library has already called `release`. A second call returns the result of the first.
@@ -80,7 +78,7 @@ export class LockedCommand {
     const { settings, signals, reporter } = this.#context;
     this.lease = lease;
     const running = supervise(lease, settings, signals, reporter);
-    this.#onStart(running.catch(() => undefined));
+    this.#start.resolve(running.catch(() => undefined));
     const status = await running;
     if (status !== exitCodes.success) throw new CommandFailed(status);
     this.hasSucceeded = true;

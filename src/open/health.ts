@@ -26,7 +26,7 @@ export class Health {
   #awakeUntil = -Infinity;
   #answers = 0;
   #inFlight = 0;
-  #whenUsable: { readonly promise: Promise<void>; resolve(): void } | undefined;
+  #whenUsable: PromiseWithResolvers<void> | undefined;
   #whenUnused: (() => void) | undefined;
 
   /** @param areFilesRenewed whether the certificate files have changed since the client read them. */
@@ -82,13 +82,7 @@ export class Health {
 
   /** Resolves when the client next becomes usable. */
   usable(): Promise<void> {
-    if (!this.#whenUsable) {
-      let resolve = () => {};
-      const promise = new Promise<void>((given) => {
-        resolve = given;
-      });
-      this.#whenUsable = { promise, resolve };
-    }
+    this.#whenUsable ??= Promise.withResolvers();
     return this.#whenUsable.promise;
   }
 

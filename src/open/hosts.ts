@@ -27,7 +27,7 @@ const loopback = /^(localhost|ip6-localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1?\]|\[:
 export function identityOfHost({ host, port }: Host): string {
   // The parser of URLs writes names in lower case, and normalises addresses.
   const url = `http://${hostAndPort({ host, port })}`;
-  const normal = URL.canParse(url) ? new URL(url).hostname.replace(/\.$/, '') : host;
+  const normal = URL.parse(url)?.hostname.replace(/\.$/, '') ?? host;
   return `${loopback.test(normal) ? 'localhost' : normal}:${port}`;
 }
 

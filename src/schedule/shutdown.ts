@@ -35,12 +35,8 @@ export class Shutdown {
    * rejection that the caller ignores, and its listener would keep the caller out of an error's stack.
    */
   async trackCall<T>(call: Promise<T>): Promise<T> {
-    let end = () => {};
-    this.track(
-      new Promise<void>((resolve) => {
-        end = resolve;
-      }),
-    );
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    this.track(ended);
     try {
       return await call;
     } finally {

@@ -49,11 +49,12 @@ export class Waiter implements Linked<Waiter> {
   readonly since = now();
   /** When the store is asked for this caller for the last time, by the monotonic clock. */
   readonly finalAsk: number;
+  readonly #result = Promise.withResolvers<HeldLease | Refused>();
   /**
    * The lease, or what was known of the lock when `wait` ran out. Rejects with the reason of `signal`, with the error of
    * an attempt, or with a StoreError if the store had not answered for this caller by then.
    */
-  readonly outcome: Promise<HeldLease | Refused>;
+  readonly outcome = this.#result.promise;
   readonly lock: Lock;
   /** The claim that has last asked for this caller. */
   claim: Claim | undefined;
@@ -64,8 +65,6 @@ export class Waiter implements Linked<Waiter> {
   readonly #stopListening: (() => void) | undefined;
   /** Until when the wait may be prolonged for a login of the store, by the monotonic clock. */
   readonly #loginEnd: number;
-  #resolve = (_outcome: HeldLease | Refused) => {};
-  #reject = (_error: unknown) => {};
   #hadLastChance = false;
   #isOver = false;
   /** Whether an attempt has failed because the process was paused, and the store has not answered promptly since. */
@@ -78,10 +77,6 @@ export class Waiter implements Linked<Waiter> {
     this.#queue = queue;
     this.finalAsk = clock.monotonic() + wait - Math.min(wait / 4, finalAskMargin);
     this.#loginEnd = lock.session.expectLogin();
-    this.outcome = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
     this.#waitEnd = new Alarm(() => queue.timedOut(this), 'awaited');
     this.#waitEnd.setIn(wait);
     this.#stopListening = signal && onAbort(signal, () => this.reject(signal.reason));
@@ -132,19 +127,19 @@ export class Waiter implements Linked<Waiter> {
   take(claim: Claim): boolean {
     return this.#end(() => {
       try {
-        this.#resolve(this.inContext(() => HeldLease.take(claim, this.options, this.since)));
+        this.#result.resolve(this.inContext(() => HeldLease.take(claim, this.options, this.since)));
       } catch (error) {
-        this.#reject(error);
+        this.#result.reject(error);
       }
     });
   }
 
   giveUp(known: Refused): void {
-    this.#end(() => this.#resolve(known));
+    this.#end(() => this.#result.resolve(known));
   }
 
   reject(error: unknown): void {
-    this.#end(() => this.#reject(error));
+    this.#end(() => this.#result.reject(error));
   }
 
   #end(settle: () => void): boolean {

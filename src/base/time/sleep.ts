@@ -3,10 +3,10 @@ import { onAbort } from '../abort.js';
 import { clock, type TimerKind } from './clock.js';
 
 export class Sleep {
+  readonly #ending = Promise.withResolvers<void>();
   /** Resolves when the sleep is over. */
-  readonly over: Promise<void>;
+  readonly over = this.#ending.promise;
   readonly #kind: TimerKind | undefined;
-  #end = () => {};
   #timer: unknown;
   /** When the sleep ends, by the monotonic clock. */
   #endsAt = Infinity;
@@ -18,9 +18,6 @@ export class Sleep {
    */
   constructor(ms: number, kind?: TimerKind) {
     this.#kind = kind;
-    this.over = new Promise((resolve) => {
-      this.#end = resolve;
-    });
     this.endWithin(ms);
   }
 
@@ -29,14 +26,14 @@ export class Sleep {
     if (endsAt >= this.#endsAt) return;
     this.#endsAt = endsAt;
     clock.clearTimer(this.#timer);
-    this.#timer = clock.setTimer(this.#end, ms, this.#kind);
+    this.#timer = clock.setTimer(this.#ending.resolve, ms, this.#kind);
   }
 
   end(): void {
     // Otherwise `endWithin` could still set a timer, which would keep the process alive.
     this.#endsAt = -Infinity;
     clock.clearTimer(this.#timer);
-    this.#end();
+    this.#ending.resolve();
   }
 }
 

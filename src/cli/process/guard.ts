@@ -36,10 +36,7 @@ export function guard(
   const cappedGrace = Math.min(grace, Math.floor(ttl / 3));
   // How long killing the processes may take on a busy machine.
   const killTime = Math.min(500, ttl / 10);
-  let report = (_: StopReason) => {};
-  const danger = new Promise<StopReason>((resolve) => {
-    report = resolve;
-  });
+  const { promise: danger, resolve: report } = Promise.withResolvers<StopReason>();
   // A renewal for less than the ttl means that `maxHold` ends the lease.
   let endsByMaxHold = maxHold === ttl;
   const reportDeadline = () => onDeadline(lease.remaining - killTime, cappedGrace);

@@ -1,9 +1,12 @@
 /** One HTTP connection to etcd. */
-import { Agent, type ClientRequest, request } from 'node:http';
-import { Agent as SecureAgent, request as secureRequest } from 'node:https';
+import type { Agent, ClientRequest } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { oneSocket, reportingClose } from '../shared/pool/agent.js';
 import type { PooledConnection } from '../shared/pool/connection.js';
+
+// Performance: an import of `node:http` reads its `WebSocket`, and so loads undici, which takes longer than all of Dlock.
+const http = process.getBuiltinModule('node:http');
+const https = process.getBuiltinModule('node:https');
 
 export interface HttpRequest {
   readonly path: string;
@@ -28,7 +31,9 @@ export class HttpConnection implements PooledConnection {
 
   async open(onClosed: () => void): Promise<void> {
     const isSecure = this.#origin.startsWith('https:');
-    const agent = isSecure ? new SecureAgent({ ...oneSocket, ...this.#tls }) : new Agent(oneSocket);
+    const agent = isSecure
+      ? new https.Agent({ ...oneSocket, ...this.#tls })
+      : new http.Agent(oneSocket);
     this.#agent = reportingClose(agent, onClosed);
   }
 
@@ -65,7 +70,7 @@ export function post(
 
 /** Begins a request that does not keep the process alive. */
 function begin(url: string, options: object): ClientRequest {
-  const send = url.startsWith('https:') ? secureRequest : request;
+  const send = url.startsWith('https:') ? https.request : http.request;
   return send(url, options).on('socket', (socket) => socket.unref());
 }
 

@@ -57,11 +57,7 @@ export function readEndpoints(endpoints: string | readonly string[]): readonly s
 
 function originOf(endpoint: unknown): string {
   checkLength(`An endpoint of ${store}`, `${endpoint}`);
-  const {
-    protocol = '',
-    origin = '',
-    href,
-  } = URL.canParse(`${endpoint}`) ? new URL(`${endpoint}`) : ({} as Partial<URL>);
+  const { protocol = '', origin = '', href } = URL.parse(`${endpoint}`) ?? {};
   if (/^https?:$/.test(protocol) && href === `${origin}/`) return origin;
   // A URL with a user may contain a password, so the message does not show it.
   const given = `${endpoint}`.includes('@') ? 'one with a user' : shown(endpoint);

@@ -1,5 +1,5 @@
 /** Sends prepared statements through pg, which saves the server most of its work. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { PgClient, PostgresQuery } from './clients.js';
 import { sqlStateOf } from './errors.js';
 
@@ -31,7 +31,7 @@ export function preparing(send: PgSender['query']): PostgresQuery {
 const names = new Map<string, string>();
 
 function nameOf(text: string): string {
-  const name = names.get(text) ?? `dlock_${createHash('sha1').update(text).digest('hex')}`;
+  const name = names.get(text) ?? `dlock_${hash('sha1', text)}`;
   names.set(text, name);
   return name;
 }

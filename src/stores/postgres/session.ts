@@ -95,9 +95,8 @@ export class Session {
 
   async #verify(): Promise<void> {
     const { notify, timeout, channels } = this.#config;
-    const heard = new Promise<void>((resolve) => {
-      this.#probed = resolve;
-    });
+    const { promise: heard, resolve } = Promise.withResolvers<void>();
+    this.#probed = resolve;
     this.#mayBeBroken = false;
     const sent = notify(channels[0], probe).then(
       () => {

@@ -1,5 +1,5 @@
 /** Reads and breaks locks in Redis, for the command. It reads without scripts, which a read-only user may not run. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { isPeriodLock } from '../../base/arguments/names.js';
 import { reasonOf } from '../../base/errors/errors.js';
 import { clock } from '../../base/time/clock.js';
@@ -109,7 +109,7 @@ export function inspectRedis(client: CommandClient, prefix: string): Inspector {
       token,
       isShared: true,
       expiresIn: Number(ends[index]) - now,
-      record: await get('HGET', places, createHash('sha1').update(token).digest('hex')),
+      record: await get('HGET', places, hash('sha1', token)),
     }));
     return (await Promise.all(entries)).filter(({ expiresIn }) => expiresIn > 0);
   }

@@ -42,8 +42,7 @@ interface Subscription {
 }
 
 function newSubscription(): Subscription {
-  let settle: Subscription['settle'] = () => {};
-  const confirmed = new Promise((resolve) => (settle = resolve));
+  const { promise: confirmed, resolve: settle } = Promise.withResolvers();
   return { confirmed, settle };
 }
 

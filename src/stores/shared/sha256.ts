@@ -1,7 +1,7 @@
 /** Hashes names for stores with limited keys. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 /** Returns 64 hexadecimal digits. They need no quotes, and no collation treats two hashes as equal. */
 export function sha256(text: string): string {
-  return createHash('sha256').update(text).digest('hex');
+  return hash('sha256', text);
 }

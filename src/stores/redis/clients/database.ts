@@ -3,7 +3,7 @@
  * database 0, where the locks of its own database look free. A SELECT in a script is refused for the same reasons, and
  * does not change the database of the connection (redis.io, "Scripting with Lua").
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { Script } from '../lua/script.js';
 
 /**
@@ -25,7 +25,7 @@ export function inDatabase(script: Script, database: number | undefined): Script
   const known = variants.get(script) ?? [];
   if (known[database]) return known[database];
   const text = select(database) + script.text;
-  known[database] = { text, digest: createHash('sha1').update(text).digest('hex') };
+  known[database] = { text, digest: hash('sha1', text) };
   variants.set(script, known);
   return known[database];
 }

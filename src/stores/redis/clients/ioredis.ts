@@ -26,7 +26,11 @@ export interface IoredisClient {
     readonly sentinels?: unknown;
     readonly failoverDetector?: unknown;
   };
-  /** The socket of a `Redis` once it has connected; a `Cluster` has none of its own. */
+  /**
+   * The socket of a `Redis` once it has connected; a `Cluster` has none of its own.
+   *
+   * @internal
+   */
   readonly stream?: Corkable;
   /** The command EVAL; resolves to its reply. */
   eval(script: string, keyCount: number, ...keysAndArguments: string[]): Promise<unknown>;

@@ -8,7 +8,7 @@
  * fraction, and a server need not round a float in a reply. So a quotient in a command or a reply goes through
  * `math.floor` or `%.0f`.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 export interface Script {
   readonly text: string;
@@ -19,5 +19,5 @@ export interface Script {
 /** Gives `body` the functions `call`, which aborts the script if a command fails, and `try`, which continues. */
 export function script(body: string): Script {
   const text = `local call, try = redis.call, redis.pcall${body}`;
-  return { text, digest: createHash('sha1').update(text).digest('hex') };
+  return { text, digest: hash('sha1', text) };
 }
