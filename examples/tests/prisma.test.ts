@@ -77,7 +77,7 @@ test('a worker that has lost its lease without noticing cannot write, and its tr
 
 test('a period is recorded in a Prisma transaction, and is not if that is rolled back', async () => {
   const importToday = (attempt: string) =>
-    once(store, 'import', 'today', (_lease, run) =>
+    once(store, 'import', '2026-11-24', (_lease, run) =>
       prisma.$transaction(async (transaction) => {
         await run.recordIn((text, values) => transaction.$queryRawUnsafe(text, ...values));
         await transaction.report.create({ data: { name: attempt } });

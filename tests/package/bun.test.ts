@@ -79,11 +79,11 @@ describe("Bun's own clients", { concurrency: true }, () => {
       await woken.promise;
       await Promise.all([one, two].map((store) => acquire(store, 'shared', { limit: 2 })));
       assert.equal(await tryAcquire(one, 'shared', { limit: 2 }), null);
-      assert.equal((await once(one, 'report', 'today', () => {})).ran, true);
+      assert.equal((await once(one, 'report', '2026-11-24', () => {})).ran, true);
       await step('done');
       await assert.rejects(tryAcquire(one, 'other'), { code: 'ERR_DLOCK_STORE' });
       await step('failed');
-      console.log((await once(two, 'report', 'today', () => {}, { wait: '30s', waitForStore: true })).reason);`,
+      console.log((await once(two, 'report', '2026-11-24', () => {}, { wait: '30s', waitForStore: true })).reason);`,
       { DATABASE_URL: server.url },
     );
     await program.says('done');

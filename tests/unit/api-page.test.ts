@@ -31,7 +31,7 @@ const calls: Record<
   adopt: (options) => dlock.adopt(store, ticket, options),
   lead: (options) => dlock.lead(store, 'x', () => {}, options),
   locked: (options) => dlock.locked(store, 'x', () => {}, options),
-  once: (options) => dlock.once(store, 'x', 'p', () => {}, options),
+  once: (options) => dlock.once(store, 'x', '2026-11-24T05', () => {}, options),
   settled: (options) => dlock.settled(store, options),
   tryAcquire: (options) => dlock.tryAcquire(store, 'x', options),
   tryAcquireAll: (options) => dlock.tryAcquireAll(store, ['x'], options),

@@ -48,7 +48,7 @@ describe('--break', { concurrency: 3 }, () => {
     await assertLost(lease);
     // As if the broken lease had expired during the scan.
     await store.release('import', 'broken');
-    await using _next = await hungRun(store, 'import', 'today');
+    await using _next = await hungRun(store, 'import', '2026-11-24');
     scan.letGo();
     assert.equal((await breaking).exitCode, 0);
     const { periods } = await statusOf(['import'], { store: server.url });
@@ -103,8 +103,8 @@ describe('--break', { concurrency: 3 }, () => {
       await using _client = { [Symbol.asyncDispose]: end };
       const how = { store: server.url };
       await using store = await openStore(server.url, options);
-      await once(store, 'import', 'yesterday', () => {});
-      await using _run = await hungRun(store, 'import', 'today', {
+      await once(store, 'import', '2026-11-23', () => {});
+      await using _run = await hungRun(store, 'import', '2026-11-24', {
         ttl: '12s',
         async begin(run) {
           await query('BEGIN', []);
@@ -119,13 +119,13 @@ describe('--break', { concurrency: 3 }, () => {
         const { notes } = await statusOf(['import'], how);
         assert.equal(broken.exitCode, 75, `${broken.stderr}`);
         for (const text of [`${broken.stderr}`, notes.join()]) {
-          assert.match(text, /an open transaction blocks the period "today"/);
+          assert.match(text, /an open transaction blocks the period "2026-11-24"/);
           assert.match(text, remedy);
-          assert.doesNotMatch(text, /yesterday/);
+          assert.doesNotMatch(text, /2026-11-23/);
         }
       }
       await assertInTheWay();
-      const today = () => statusOf(['import', '--once', 'today'], how);
+      const today = () => statusOf(['import', '--once', '2026-11-24'], how);
       const hasExpired = async () => (await today()).periods[0].state === 'not done';
       await eventually('the lease on the period expires', hasExpired, 60_000);
       await assertInTheWay();

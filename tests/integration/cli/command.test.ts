@@ -54,7 +54,7 @@ describe('exit codes', { concurrency: 3 }, () => {
   test('0 if the period is finished, with a message; after a failure, the period runs again', async () => {
     const store = fileStore();
     const once = (code: number) =>
-      dlock(['--once', 'today', 'job', '--', 'sh', '-c', `echo ran; exit ${code}`], { store });
+      dlock(['--once', '2026-11-24', 'job', '--', 'sh', '-c', `echo ran; exit ${code}`], { store });
     assert.deepEqual(await once(4).then(({ exitCode, stdout }) => [exitCode, stdout]), [
       4,
       'ran\n',
@@ -65,8 +65,8 @@ describe('exit codes', { concurrency: 3 }, () => {
     ]);
     const done = await once(0);
     assert.deepEqual([done.exitCode, done.stdout], [0, '']);
-    assertLine(done, /lock "job": another run has succeeded for the period "today"/);
-    const silent = await dlock(['-q', '--once', 'today', 'job', '--', 'false'], { store });
+    assertLine(done, /lock "job": another run has succeeded for the period "2026-11-24"/);
+    const silent = await dlock(['-q', '--once', '2026-11-24', 'job', '--', 'false'], { store });
     assert.deepEqual([silent.exitCode, silent.stderr], [0, '']);
   });
 

@@ -27,7 +27,7 @@ describe('all processes end before the next run starts', {
   concurrency: true,
   skip: needsLinux,
 }, () => {
-  for (const options of [[], ['--also', 'other'], ['--once', 'today']]) {
+  for (const options of [[], ['--also', 'other'], ['--once', '2026-11-24']]) {
     test(['124 after --max-hold', ...options].join(' '), async () => {
       const store = fileStore();
       const { script, survivors } = stubbornScript();

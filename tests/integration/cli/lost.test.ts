@@ -119,9 +119,13 @@ describe('a lease that is lost', { concurrency: 5 }, () => {
       test(`exit code ${code} of the command, with a message, if the store is down by then (${how})`, async () => {
         await using server = await startRedis();
         const { script, finish } = blockingScript();
-        const { started } = await running(['--once', 'today', 'job'], `${script}; exit ${code}`, {
-          store: server.url,
-        });
+        const { started } = await running(
+          ['--once', '2026-11-24', 'job'],
+          `${script}; exit ${code}`,
+          {
+            store: server.url,
+          },
+        );
         await server[how]();
         await finish();
         const outcome = await started;

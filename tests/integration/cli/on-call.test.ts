@@ -53,13 +53,13 @@ describe('on call', { concurrency: 3 }, () => {
         );
       }
 
-      for (const version of ['today', 'the last release']) {
+      for (const version of ['2026-11-24', 'the last release']) {
         test(`--break stops a hung job of ${version} before a waiter starts, and frees its period`, async (t) => {
-          if (version !== 'today') released ??= buildReleasedCommand(cli);
-          const program = version === 'today' ? cli : await released;
+          if (version !== '2026-11-24') released ??= buildReleasedCommand(cli);
+          const program = version === '2026-11-24' ? cli : await released;
           if (!program) return t.skip(whyNotReleased);
           const [name, log] = [`import-${version.replaceAll(' ', '-')}`, fresh('log')];
-          const job = ['--ttl', '12s', '--once', 'today', name];
+          const job = ['--ttl', '12s', '--once', '2026-11-24', name];
           const hang = `echo hung $DLOCK_FENCE >> ${log}; trap 'echo stopped >> ${log}; exit' TERM; sleep 600 & wait`;
           const { started: hung } = await running(job, hang, { ...how(), program });
           const work = ['sh', '-c', `echo ran $DLOCK_FENCE >> ${log}`];
@@ -98,7 +98,7 @@ describe('on call', { concurrency: 3 }, () => {
         const { stdout } = await dlock(['--status'], how());
         assert.match(`${stdout}`, /^LOCK +HOLDER +HELD FOR +EXPIRES IN +WAITING\n/);
         assert.match(`${stdout}`, /^customer.42 +web-3 é\\u001b +(\dm )?\d+s +[345]m \d+s +[0-]$/m);
-        assert.doesNotMatch(`${stdout}`, /"today"/);
+        assert.doesNotMatch(`${stdout}`, /"2026-11-24"/);
 
         assert.equal((await dlock(['--break', name], how())).exitCode, 0);
         await assert.rejects(lease.extend(), { code: 'ERR_DLOCK_LEASE_LOST' });
@@ -165,16 +165,16 @@ describe('on call', { concurrency: 3 }, () => {
       });
 
       test('--break --once takes a period from a dead runner, and spares the next holder', async () => {
-        const [period, token] = [periodLock('daily', 'monday'), 'a'.repeat(32)];
+        const [period, token] = [periodLock('daily', '2026-11-23'), 'a'.repeat(32)];
         await answered(store.acquire(period, token, 300_000));
         await answered(
           store.extend(period, token, 300_000, 1, { label: 'dead', since: Date.now() }),
         );
         await delay(2_100); // the next holder must be younger, also by a clock that counts whole seconds
         await using run = await hungRun(store, 'daily', 'tuesday');
-        const forced = await dlock(['--break', '--force', 'daily', '--once', 'monday'], how());
+        const forced = await dlock(['--break', '--force', 'daily', '--once', '2026-11-23'], how());
         assert.equal(forced.exitCode, 0, `${forced.stderr}`);
-        const { periods } = await statusOf(['daily', '--once', 'monday'], how());
+        const { periods } = await statusOf(['daily', '--once', '2026-11-23'], how());
         assert.equal(periods[0].state, 'not done');
         await run.lease.extend();
       });
@@ -249,8 +249,8 @@ describe('on call', { concurrency: 3 }, () => {
         await answered(store.acquire(lastRecord('backup', 'success'), doneToken, old));
         const ages = [];
         for (const command of ['false', 'true']) {
-          await dlock(['--once', 'monday', 'backup', '--', command], how());
-          const { job } = await statusOf(['backup', '--once', 'monday'], how());
+          await dlock(['--once', '2026-11-23', 'backup', '--', command], how());
+          const { job } = await statusOf(['backup', '--once', '2026-11-23'], how());
           ages.push(
             [job.lastSuccessAgo, job.lastFailureAgo].map((ms) => ms && Math.round(ms / day)),
           );
@@ -259,9 +259,9 @@ describe('on call', { concurrency: 3 }, () => {
       });
 
       test('--break --once spares the run of another period', async () => {
-        await once(store, 'hourly', '05', () => {});
+        await once(store, 'hourly', '2026-11-24T05', () => {});
         await using run = await hungRun(store, 'hourly', '06');
-        const spared = await dlock(['--break', 'hourly', '--once', '05'], how());
+        const spared = await dlock(['--break', 'hourly', '--once', '2026-11-24T05'], how());
         assert.equal(spared.exitCode, 75);
         assert.match(`${spared.stderr}`, /"hourly" is held, but not by a run of the period "05"/);
         await run.lease.extend();

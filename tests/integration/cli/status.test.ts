@@ -98,7 +98,7 @@ describe('--status', { concurrency: 3 }, () => {
     assert.equal(missing.exitCode, 69);
     assertLine(missing, /"dlock_locks" does not exist/);
     await using store = await openStore(server.url);
-    await once(store, 'caf\u00e9', 'today', () => {});
+    await once(store, 'caf\u00e9', '2026-11-24', () => {});
     await pool.query(`CREATE ROLE reader LOGIN; GRANT SELECT ON dlock_locks TO reader;
       INSERT INTO dlock_locks (key, name, token, ends)
       SELECT sha256(('dlock:' || i)::bytea), 'dlock:' || i, 'other', now() + '1 h' FROM generate_series(1, 6000) i`);
@@ -130,7 +130,7 @@ describe('--status', { concurrency: 3 }, () => {
     const renew = () =>
       new MysqlStore(database.pool).extend('job', token, 300_000, 1, { label: 'web-3', since: 1 });
     const store = new MysqlStore(database.pool);
-    assert.equal((await once(store, 'job', 'today', () => {})).ran, true);
+    assert.equal((await once(store, 'job', '2026-11-24', () => {})).ran, true);
     await store.acquire('job', token, 300_000);
     assert.equal(await renew(), true);
     const { locks, notes } = await statusOf([], { store: database.url });

@@ -75,7 +75,7 @@ describe('on one server', { concurrency: true }, () => {
         assert.equal(await tryAcquire(store, name, { limit: Infinity }), null);
         assert.equal(await tryAcquireAll(store, [`${name} free`, name]), null);
         assert.deepEqual(await locked(store, name, () => 1), { ran: false, reason: 'held' });
-        assert.deepEqual(await once(store, name, 'a period', () => 1), {
+        assert.deepEqual(await once(store, name, '2026-11-24T05', () => 1), {
           ran: false,
           reason: 'held',
         });

@@ -99,7 +99,7 @@ function callsOf(name: string, options?: object): Call[] {
     (store) => acquire(store, name, options),
     (store) => locked(store, name, () => {}, options),
     (store) => acquireAll(store, ['other lock', name], options),
-    (store) => once(store, name, 'period', () => {}, options),
+    (store) => once(store, name, '2026-11-24T05', () => {}, options),
   ];
 }
 
@@ -161,7 +161,7 @@ describe('random arguments', () => {
   test('bodies', () =>
     checkArgument({ valid: fc.func(fc.nat()), invalid: anything }, (body) => [
       (store) => locked(store, 'a', body),
-      (store) => once(store, 'a', 'period', body),
+      (store) => once(store, 'a', '2026-11-24T05', body),
     ]));
 
   test('options', () => {

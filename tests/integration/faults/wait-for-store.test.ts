@@ -36,7 +36,9 @@ async function assertOutlasts(store: LockStore, recover: () => Promise<unknown>)
     acquire(store, first, patient).then((lease) => lease.release()),
     acquireAll(store, [`${second} a`, `${second} b`], patient).then((leases) => leases.release()),
     locked(store, third, () => ran.push('locked'), patient).then((outcome) => outcome.ran),
-    once(store, fourth, 'p', () => ran.push('once'), patient).then((outcome) => outcome.ran),
+    once(store, fourth, '2026-11-24T05', () => ran.push('once'), patient).then(
+      (outcome) => outcome.ran,
+    ),
   ]);
   await Promise.race([Promise.all(failures), calls.then(() => assert.fail('no outage'))]);
   await recover();

@@ -84,12 +84,12 @@ test('a replica set', { skip }, async (t) => {
   await t.test("recordIn takes a session of the application's client", async () => {
     await using store = await openStore(server.url);
     await using session = client.startSession();
-    const crashing = once(store, 'import', 'today', async (_, run) => {
+    const crashing = once(store, 'import', '2026-11-24', async (_, run) => {
       await session.withTransaction(() => run.recordIn(store.transactionOf(session)));
       throw new Error('after the commit');
     });
     await assert.rejects(crashing, /after the commit/);
-    assert.deepEqual(await once(store, 'import', 'today', () => {}), {
+    assert.deepEqual(await once(store, 'import', '2026-11-24', () => {}), {
       ran: false,
       reason: 'done',
     });
@@ -98,7 +98,7 @@ test('a replica set', { skip }, async (t) => {
   await t.test('recordIn refuses a session that is in no transaction', async () => {
     await using store = await openStore(server.url);
     await using session = client.startSession();
-    const outside = once(store, 'report', 'today', (_, run) =>
+    const outside = once(store, 'report', '2026-11-24', (_, run) =>
       run.recordIn(store.transactionOf(session)),
     );
     await assert.rejects(outside, { name: 'TypeError', message: /pass its session/ });

@@ -140,7 +140,7 @@ for (const name of ['PostgreSQL', 'MySQL'] as const) {
     const client = await (name === 'MySQL' ? mysql.pool.getConnection() : pool.connect());
     const query = (text: string, values?: unknown[]) =>
       Reflect.apply(client.query, client, [text, values]);
-    const crashing = once(store, 'import', 'today', async (_, run) => {
+    const crashing = once(store, 'import', '2026-11-24', async (_, run) => {
       await query('BEGIN');
       await run.recordIn(query);
       await query('COMMIT');
@@ -150,7 +150,7 @@ for (const name of ['PostgreSQL', 'MySQL'] as const) {
       crashing.finally(() => client.release()),
       /after the commit/,
     );
-    assert.deepEqual(await once(store, 'import', 'today', () => {}), {
+    assert.deepEqual(await once(store, 'import', '2026-11-24', () => {}), {
       ran: false,
       reason: 'done',
     });

@@ -19,8 +19,8 @@ export async function useByTwo(store, other) {
   await lease.extend();
   assert.equal(await lease.release(), true);
   assert.equal(await (await waiting).release(), true);
-  assert.equal((await once(store, name, 'today', () => {})).ran, true);
-  assert.equal((await once(other, name, 'today', () => {})).reason, 'done');
+  assert.equal((await once(store, name, '2026-11-24', () => {})).ran, true);
+  assert.equal((await once(other, name, '2026-11-24', () => {})).reason, 'done');
 }
 
 for (const url of process.argv.slice(2)) {

@@ -106,8 +106,8 @@ async function useByTwo(store, other, name) {
 
   const body = ({ signal }) => signal.aborted;
   assert.deepEqual(await locked(store, name, body), { ran: true, value: false });
-  assert.deepEqual(await once(store, name, 'today', body), { ran: true, value: false });
-  assert.deepEqual(await once(other, name, 'today', body), { ran: false, reason: 'done' });
+  assert.deepEqual(await once(store, name, '2026-11-24', body), { ran: true, value: false });
+  assert.deepEqual(await once(other, name, '2026-11-24', body), { ran: false, reason: 'done' });
   for (const event of events) assert.ok(seen.has(`${event} ${name}`), `nobody heard of ${event}`);
 }
 

@@ -73,7 +73,7 @@ describe('invalid limits are rejected before any request', () => {
   test('once takes no limit, and adopt uses that of the ticket', async () => {
     const wrong = { limit: 2 } as object;
     await assert.rejects(
-      once(store, 'gpu', 'today', () => {}, wrong),
+      once(store, 'gpu', '2026-11-24', () => {}, wrong),
       /Unknown option "limit"/,
     );
     const lease = await acquire(store, 'gpu', { limit: 2 });

@@ -69,7 +69,8 @@ describe('a period', () => {
   });
 
   test('belongs to one lock, and does not block any other lock', async () => {
-    const run = (name: string, period: string) => once(store, name, period, () => 1);
+    const run = (name: string, period: string) =>
+      once(store, name, period, () => 1, { retain: '1d' });
     for (const mark of ['@', '"', '","', '\0', ':', '/']) {
       assert.deepEqual(await run(`a${mark}b`, 'c'), ran(1), mark);
       assert.deepEqual(await run('a', `b${mark}c`), ran(1), mark);

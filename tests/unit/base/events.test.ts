@@ -104,12 +104,12 @@ test('errors of the store and the loss of a lease are published', async () => {
 });
 
 test('an event about a period has the period, next to the name of the lock', async () => {
-  await once(new MemoryStore(), 'import', 'today', () => {});
+  await once(new MemoryStore(), 'import', '2026-11-24', () => {});
   const about = heard.map(({ event, name, period }) => [event, name, period]);
   assert.deepEqual(about, [
     ['granted', 'import', undefined],
-    ['granted', 'import', 'today'],
-    ['released', 'import', 'today'],
+    ['granted', 'import', '2026-11-24'],
+    ['released', 'import', '2026-11-24'],
     ['renewed', 'import', undefined],
     ['released', 'import', undefined],
   ]);

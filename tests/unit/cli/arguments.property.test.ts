@@ -69,7 +69,7 @@ const common = [
 ];
 const once = valued(
   '--once',
-  word.map((text) => `run:${text}`),
+  word.map((text) => `2026-11-24:${text}`),
   (period) => ({ period }),
 );
 const sharing = someOf(
@@ -155,8 +155,8 @@ const mistakes = Object.entries({
   '--limit=0': '--limit',
   '--limit=1e3': '--limit',
   '--limit=2 --shared': 'choose one of --limit',
-  '--once=a --shared': '--shared',
-  '--once=a --also=b': '--once cannot be combined',
+  '--once=2026 --shared': '--shared',
+  '--once=2026 --also=b': '--once cannot be combined',
   '--once=': 'is empty',
   '--also=': 'is empty',
   '--store=': 'is empty',

@@ -229,7 +229,7 @@ describe('a lease causes no warning, and its loss is reported', () => {
   const owners: Record<string, (body: () => Promise<never>) => Promise<unknown>> = {
     lead: (body) => lead(store, 'import', body),
     locked: (body) => locked(store, 'import', body),
-    once: (body) => once(store, 'import', 'today', body),
+    once: (body) => once(store, 'import', '2026-11-24', body),
   };
   for (const [name, call] of Object.entries(owners)) {
     test(`if the body of ${name} waits for a promise to which nothing refers`, async (t) => {

@@ -168,13 +168,13 @@ describe('maxHold of several locks', () => {
   });
 
   test('of `once` also frees the period, so that another process runs it', async () => {
-    const hung = once(store, 'import', 'now', () => new Promise(() => {}), { maxHold });
+    const hung = once(store, 'import', '2026-11-24T05', () => new Promise(() => {}), { maxHold });
     hung.catch(() => {});
     await clock.advance(maxHold - 1_000);
-    const held = await once(other, 'import', 'now', () => 1);
+    const held = await once(other, 'import', '2026-11-24T05', () => 1);
     assert.deepEqual(held, { ran: false, reason: 'held' });
     await clock.advance(1_000);
-    const outcome = await clock.passing(once(other, 'import', 'now', () => 1));
+    const outcome = await clock.passing(once(other, 'import', '2026-11-24T05', () => 1));
     assert.deepEqual(outcome, { ran: true, value: 1 });
   });
 });

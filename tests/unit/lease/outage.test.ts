@@ -43,7 +43,7 @@ describe('a wait that times out without any answer of the store', () => {
     const outcomes = [
       run(1_000),
       acquire(store, 'import', { wait: 1_000 }),
-      once(store, 'import', 'now', () => 1, { wait: 1_000 }),
+      once(store, 'import', '2026-11-24T05', () => 1, { wait: 1_000 }),
       run(1_000),
     ].map((outcome) => assertOutage(outcome, 1_000));
     await clock.passing(Promise.all(outcomes));

@@ -37,7 +37,7 @@ test('a lease with a long ttl names its owner within ten seconds, and is then re
 
 test('a short run sends no owner, and a store without a label gets no early renewal', async () => {
   const store = new NotingStore();
-  await once(store, 'import', 'today', () => {});
+  await once(store, 'import', '2026-11-24', () => {});
   store.ownerLabel = false;
   await using _lease = await acquire(store, 'import', { ttl: '1h' });
   await clock.advance(60_000);

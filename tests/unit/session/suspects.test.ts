@@ -311,7 +311,7 @@ describe('a try', () => {
 });
 
 test('once runs a period whose lock a failed attempt has taken, even with a longer ttl', async () => {
-  const run = (ttl?: number) => once(store, 'x', 'batch 7', () => 1, { ttl });
+  const run = (ttl?: number) => once(store, 'x', '2026-11-24T05', () => 1, { ttl });
   let attempts = 0;
   await duringOutage(
     () => [run()],
@@ -321,8 +321,8 @@ test('once runs a period whose lock a failed attempt has taken, even with a long
 });
 
 test("once does not wait for another process's long run because of its own failed attempt", async () => {
-  const run = () => once(store, 'x', 'batch 7', () => 1, { ttl: 30_000 });
-  await holdElsewhere(periodLock('x', 'batch 7'));
+  const run = () => once(store, 'x', '2026-11-24T05', () => 1, { ttl: 30_000 });
+  await holdElsewhere(periodLock('x', '2026-11-24T05'));
   let attempts = 0;
   await duringOutage(
     () => [run()],
@@ -345,7 +345,7 @@ for (const [how, release] of Object.entries({ fails: fail, hangs: hang })) {
 
     test('once waits for the lock of its period', async () => {
       const { acquire: send } = store;
-      const run = () => once(store, 'x', 'batch 7', () => 1);
+      const run = () => once(store, 'x', '2026-11-24T05', () => 1);
       store.acquire = (name, ...rest) =>
         (name === 'x' ? pass : loseReply)(() => send(name, ...rest));
       const [leftover, { release: sendRelease }] = [new Set<string>(), store];

@@ -110,7 +110,7 @@ describe('dynamodb', { concurrency: 4 }, () => {
   });
 
   test('asking for a period that is done does not prolong its mark', async () => {
-    const run = () => once(store, 'alert', 'disk full', () => {});
+    const run = () => once(store, 'alert', '2026-11-24', () => {});
     const marks = async () => {
       const { Items = [] } = await client.scan({ TableName: schema().TableName });
       return Items.filter(({ dlock }) => dlock?.S?.includes('"done"'));

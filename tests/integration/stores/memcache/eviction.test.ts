@@ -50,7 +50,7 @@ describe('Memcached', { concurrency: true }, () => {
     for (const store of [new MemcacheStore(client, { timeout }), opened]) {
       await assert.rejects(tryAcquire(store, 'import'), refusal);
       await assert.rejects(acquire(store, 'import'), refusal);
-      await assert.rejects(once(store, 'import', 'today', assert.fail as () => void), refusal);
+      await assert.rejects(once(store, 'import', '2026-11-24', assert.fail as () => void), refusal);
     }
     await using byOption = await openStore(url, { timeout, allowEviction: true });
     await using byUrl = await openStore(`${url}?allowEviction=true`, { timeout });

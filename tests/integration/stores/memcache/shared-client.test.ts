@@ -161,8 +161,11 @@ describe('a reply that fits the command, but belongs to the cache', () => {
   test('STORED does not prove the record of a period', async () => {
     await using scene = await deceived([`\r\n${doneToken}\r\n`, 'STORED']);
     const name = randomUUID();
-    assert.equal((await once(scene.store, name, 'today', () => {})).ran, true);
-    assert.deepEqual(await once(witness, name, 'today', () => {}), { ran: false, reason: 'done' });
+    assert.equal((await once(scene.store, name, '2026-11-24', () => {})).ran, true);
+    assert.deepEqual(await once(witness, name, '2026-11-24', () => {}), {
+      ran: false,
+      reason: 'done',
+    });
   });
 
   test('cache misses in a row do not end a lease', async () => {

@@ -74,7 +74,7 @@ const clients: Transactions = {
 testTransactions(store, clients);
 
 test('a record fails if the statements that look for its transaction fail', async () => {
-  const failing = once(store, 'busy', 'first', (_lease, run) =>
+  const failing = once(store, 'busy', '2026-11-24T05', (_lease, run) =>
     run.recordIn((text, values) =>
       /^(SAVEPOINT|SET)/.test(text) ? Promise.reject(new Error('busy')) : pool.query(text, values),
     ),
@@ -86,7 +86,7 @@ test('a record through the prepared statements of a pool is refused', async () =
   const ofMariadb = mariadb.createPool({ ...address, connectionLimit: 1 });
   await using _pool = { [Symbol.asyncDispose]: () => ofMariadb.end() };
   for (const each of [pool, ofMariadb]) {
-    const outside = once(store, 'prepared', 'first', (_lease, run) =>
+    const outside = once(store, 'prepared', '2026-11-24T05', (_lease, run) =>
       run.recordIn((text, values) => Object(each).execute(text, values)),
     );
     await assert.rejects(outside, { name: 'TypeError', message: /instead of the pool/ });

@@ -85,11 +85,11 @@ describe('the table', () => {
   test('may lack transactions, except for recordIn', async () => {
     await pool.query(schema('plain').replace('InnoDB', 'MyISAM'));
     const store = new MysqlStore(pool, { table: 'plain' });
-    const recording = once(store, 'report', 'first', (_lease, run) =>
+    const recording = once(store, 'report', '2026-11-24T05', (_lease, run) =>
       throughMysql2('query')((query) => run.recordIn(query)),
     );
     await assert.rejects(recording, { name: 'TypeError', message: /engine to InnoDB/ });
-    assert.equal((await once(store, 'report', 'first', () => {})).ran, true);
+    assert.equal((await once(store, 'report', '2026-11-24T05', () => {})).ran, true);
   });
 
   test('is read once, also if many attempts begin together', async () => {

@@ -78,7 +78,7 @@ after(async () => {
 });
 test("an opened store passes on the error of recordIn's function unchanged", async () => {
   const failure = new Error('The query has failed:\nno connection');
-  const failing = once(pooled, 'fails', 'first', (_lease, run) =>
+  const failing = once(pooled, 'fails', '2026-11-24T05', (_lease, run) =>
     run.recordIn(() => Promise.reject(failure)),
   );
   await assert.rejects(failing, (error) => error === failure);

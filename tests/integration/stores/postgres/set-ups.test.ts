@@ -68,8 +68,11 @@ test('with synchronous_commit = off, a crash forgets no grant, extension or peri
   assert.equal(await isKept('job'), false);
   await crashAfter(() => store.extend('job', 'token', 600_000));
   assert.equal(await isKept('job'), true);
-  await crashAfter(() => once(store, 'report', 'first', () => {}));
-  assert.deepEqual(await once(store, 'report', 'first', () => {}), { ran: false, reason: 'done' });
+  await crashAfter(() => once(store, 'report', '2026-11-24T05', () => {}));
+  assert.deepEqual(await once(store, 'report', '2026-11-24T05', () => {}), {
+    ran: false,
+    reason: 'done',
+  });
 });
 
 describe('a table', { concurrency: 4 }, () => {

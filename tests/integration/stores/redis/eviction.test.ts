@@ -34,7 +34,7 @@ async function assertRefused(store: LockStore, name: string): Promise<void> {
   await assert.rejects(tryAcquire(store, name), refusal);
   await assert.rejects(acquire(store, name), refusal);
   await assert.rejects(tryAcquire(store, name, { limit: 2 }), refusal);
-  await assert.rejects(once(store, name, 'today', assert.fail as () => void), refusal);
+  await assert.rejects(once(store, name, '2026-11-24', assert.fail as () => void), refusal);
 }
 
 const { 'memcache-client': _, ...toRedis } = clients;
@@ -186,7 +186,7 @@ test('the policy costs no request, is no longer read for each new name, and is r
 test('a period whose work is done is recorded, although the store has begun to refuse the server', async () => {
   await using server = await startRedis();
   await using store = await openStore(server.url, { timeout });
-  await once(store, 'import', 'today', async () => {
+  await once(store, 'import', '2026-11-24', async () => {
     await beginToEvict(server.port);
     await assertRefused(store, 'export');
   });

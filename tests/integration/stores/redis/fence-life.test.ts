@@ -38,8 +38,8 @@ test('the key stays for the ttl and ten minutes, however the lock was taken', as
 });
 
 test('the key outlives the record of a period by ten minutes', async () => {
-  await once(store, 'job', 'today', () => {}, { retain: '1h' });
-  assert.equal(await minutesOf('\0\0["job","today"]'), 70);
+  await once(store, 'job', '2026-11-24', () => {}, { retain: '1h' });
+  assert.equal(await minutesOf('\0\0["job","2026-11-24"]'), 70);
 });
 
 test('a short lease on a shared lock leaves the key for the longer one', async () => {

@@ -172,7 +172,7 @@ const table: Row[] = [
 const take = async (store: LockStore, name: string) =>
   (await tryAcquire(store, name, { ttl: '5m', renew: false })) !== null;
 const run = async (store: LockStore, name: string) =>
-  (await once(store, name, 'today', () => {})).ran;
+  (await once(store, name, '2026-11-24', () => {})).ran;
 
 for (const [title, habit, names, expected] of table) {
   for (const client of names) {

@@ -65,7 +65,7 @@ async function hangInTransaction({ storeWith, query }: Database, names: string[]
       const running = once(
         store,
         name,
-        'today',
+        '2026-11-24',
         async (lease, run) => {
           await run.recordIn(query);
           resolve(lease.release());
@@ -90,7 +90,7 @@ describe('while a transaction has locked the rows of periods', { concurrency: tr
         const store = database.storeWith(connections, '5m');
         let ended = 0;
         const runs = names.map((name) =>
-          once(store, name, 'today', () => name, { ttl: '1m' }).finally(() => ended++),
+          once(store, name, '2026-11-24', () => name, { ttl: '1m' }).finally(() => ended++),
         );
         await eventually('a request waits', () => /transaction/.test(store.obstacle ?? ''));
         for (const name of ['a', 'b', 'c']) {
@@ -111,7 +111,7 @@ describe('while a transaction has locked the rows of periods', { concurrency: tr
       await hangInTransaction(database, ['import']);
       const store = database.storeWith(2, '5m');
       const releases = t.mock.method(store, 'release').mock;
-      const lock = lockOf(store, periodLock('import', 'today'));
+      const lock = lockOf(store, periodLock('import', '2026-11-24'));
       const terms = { ttl: 1_000, timeout: 300_000, limit: 1 };
       for (let count = 0; count < 2; count++) Claim.heir(lock, terms, 1_000).abandon();
       await eventually('both are sent', () => releases.callCount() === 2);
@@ -125,8 +125,8 @@ describe('while a transaction has locked the rows of periods', { concurrency: tr
       await hangInTransaction(database, ['import']);
       const store = database.storeWith(2, '4s');
       await assert.rejects(
-        once(store, 'import', 'today', () => {}),
-        /^StoreError: .*period "today".* an open transaction has locked/,
+        once(store, 'import', '2026-11-24', () => {}),
+        /^StoreError: .*period "2026-11-24".* an open transaction has locked/,
       );
       for (const name of ['a', 'b', 'c']) await (await acquire(store, name)).release();
     });

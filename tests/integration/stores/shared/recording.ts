@@ -50,7 +50,7 @@ export function testRecording({ url, results, ask, losing }: RecordingDatabase):
     });
     assert.deepEqual(await once(store, job, period, importing(job)), done);
     assert.equal(await written(job), 1);
-    assert.ok((await once(store, job, 'next', importing(job))).ran);
+    assert.ok((await once(store, job, '2026-11-25', importing(job))).ran);
   });
 
   test('a transaction that is rolled back leaves the period free for another run', async () => {

@@ -83,7 +83,7 @@ const calls: Record<
   tryAcquireAll: (options) => tryAcquireAll(store, ['x', 'y'], options),
   acquireAll: (options) => acquireAll(store, ['x', 'y'], options),
   locked: (options) => locked(store, 'x', nothing, options),
-  once: (options) => once(store, 'x', 'p', nothing, options),
+  once: (options) => once(store, 'x', '2026-11-24T05', nothing, options),
   adopt: (options) => adopt(store, ticket, options),
   'job.run': ({ signal }, t) => jobOf(t, nothing, signal).run(),
 };
@@ -116,7 +116,7 @@ test('once and job.run name their caller if the finished work cannot be recorded
   const body = () => {
     fault = (token) => token === doneToken && down();
   };
-  for (const call of [() => once(store, 'x', 'p', body), () => jobOf(t, body).run()]) {
+  for (const call of [() => once(store, 'x', '2026-11-24T05', body), () => jobOf(t, body).run()]) {
     fault = undefined;
     assert.match((await assertNamesCaller(call)).message, /^The work was done/);
   }
@@ -179,7 +179,7 @@ test('the error of a body stays untouched', async (t) => {
     throw own;
   };
   await assertUntouched((own) => locked(store, 'x', throwing(own)));
-  await assertUntouched((own) => once(store, 'x', 'p', throwing(own)));
+  await assertUntouched((own) => once(store, 'x', '2026-11-24T05', throwing(own)));
   await assertUntouched((own) => lead(store, 'x', throwing(own)));
   await assertUntouched((own) => jobOf(t, throwing(own)).run());
 });
@@ -189,7 +189,7 @@ type Body = (lease: Held) => Promise<unknown>;
 
 const holders: Record<string, (body: Body, t: TestContext) => Promise<unknown>> = {
   locked: (body) => locked(store, 'x', body),
-  once: (body) => once(store, 'x', 'p', body),
+  once: (body) => once(store, 'x', '2026-11-24T05', body),
   'job.run': (body, t) => jobOf(t, body).run(),
   async 'await using'(body) {
     await using lease = await acquire(store, 'x');
@@ -328,7 +328,7 @@ test("a failure of the application's Error.prepareStackTrace does not hide a los
 
 test('recordIn names its caller if the store says that the lease is lost', async () => {
   store = { ...store, record: async () => false };
-  const record = () => once(store, 'x', 'p', (_, run) => run.recordIn(async () => []));
+  const record = () => once(store, 'x', '2026-11-24T05', (_, run) => run.recordIn(async () => []));
   await assertNamesCaller(record, 'LeaseLostError');
 });
 

@@ -84,7 +84,7 @@ for (const [where, error] of Object.entries<Error>({
 }
 
 test('a response of the AWS SDK keeps its status and its headers', () => {
-  const $response = { statusCode: 400, headers: { date: 'today' }, body: { req: {} } };
+  const $response = { statusCode: 400, headers: { date: '2026-11-24' }, body: { req: {} } };
   const copy = Object(withoutSecrets(withFields({ $response })));
   assert.deepEqual(copy.$response, { ...$response, body: undefined });
   assert.ok($response.body);

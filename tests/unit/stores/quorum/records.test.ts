@@ -34,9 +34,11 @@ describe('quorum: the process soon forgets the votes', () => {
 });
 
 describe('quorum: if a member lacks the mark of a period', () => {
-  const mark = periodLock('import', 'today');
+  const mark = periodLock('import', '2026-11-24');
   const outcomeOn = (members: LockStore[]) =>
-    clock.passing(once(new QuorumStore(members), 'import', 'today', () => {}));
+    clock.passing(
+      once(new QuorumStore(members), 'import', '2026-11-24', () => {}, { retain: day }),
+    );
 
   test('a call of `once` restores it there, for the time that is left', async () => {
     const [one, two, three] = memories(3);
@@ -96,7 +98,8 @@ test('quorum: a slow member does not prolong a mark, if another member has no re
     releaseAfter: undefined,
   });
   const store = new QuorumStore([custom, two, fated(three, () => arriveAfter(20))]);
-  const ask = () => clock.passing(once(store, 'import', 'today', () => {}, { retain: 10_000 }));
+  const ask = () =>
+    clock.passing(once(store, 'import', '2026-11-24', () => {}, { retain: 10_000 }));
   assert.equal((await ask()).ran, true);
   await clock.advance(9_000);
   assert.equal((await ask()).ran, false);
