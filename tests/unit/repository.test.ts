@@ -53,6 +53,15 @@ test('package.json, tsconfig.json and the README have the subpaths of subpaths.j
   }
 });
 
+test('the packages of the tests hide none of the root behind an older version', () => {
+  const read = (file: string) => JSON.parse(readFileSync(join(root, file), 'utf8'));
+  const { packages } = read('tests/package-lock.json');
+  const hidden = Object.keys(read('package.json').devDependencies).filter(
+    (name) => !name.startsWith('@types/') && `node_modules/${name}` in packages,
+  );
+  assert.deepEqual(hidden, [], 'install with --install-strategy=shallow');
+});
+
 test('the conformance suite exports only its function, not the helpers of its cases', () => {
   assert.deepEqual(Object.keys(testing), ['testStore']);
 });
