@@ -24,6 +24,7 @@ export { once } from './api/once.js';
 export type { Run } from './api/record-in.js';
 export { type SettledOptions, settled } from './api/settled.js';
 export type { Duration, WithDurations } from './base/arguments/duration.js';
+export type { TemporalValue } from './base/arguments/temporal.js';
 export {
   AcquireTimeoutError,
   DlockError,

@@ -4,6 +4,7 @@ import { requirements } from '../base/arguments/arguments.js';
 import { checkLength, longestName } from '../base/arguments/lengths.js';
 import { checkName, lockNamed } from '../base/arguments/names.js';
 import { periodMistake } from '../base/arguments/periods.js';
+import { isTemporal } from '../base/arguments/temporal.js';
 import { shown } from '../base/errors/shown.js';
 import type { LockStore } from '../store.js';
 
@@ -20,14 +21,17 @@ export function checkStoreArgument(store: LockStore): void {
   );
 }
 
-/** Checks the period. Callers easily forget it, and pass the body in its place. */
-export function checkPeriod(name: string, period: unknown): void {
+/** Checks the period, and returns its label. Callers easily forget it, and pass the body in its place. */
+export function readPeriod(name: string, given: unknown, hasRetain: boolean): string {
+  const period = isTemporal(given, 'PlainDate', 'PlainYearMonth', 'Instant') ? `${given}` : given;
   checkLength(`The period of ${lockNamed(name)}`, period, longestName);
   const isPeriod = typeof period === 'string' && period !== '' && period.isWellFormed();
-  const must = requirements(lockNamed(name));
-  must(TypeError, isPeriod, 'The period', 'be a non-empty, well-formed string', period);
-  const mistake = periodMistake(period as string);
+  const kinds =
+    'be a non-empty, well-formed string, or a PlainDate, PlainYearMonth or Instant of Temporal';
+  requirements(lockNamed(name))(TypeError, isPeriod, 'The period', kinds, period);
+  const mistake = periodMistake(period as string, hasRetain);
   if (mistake) throw new TypeError(`The period ${shown(period)} of ${lockNamed(name)} ${mistake}`);
+  return period as string;
 }
 
 /** Checks the body. Callers easily pass the options before it. */

@@ -73,8 +73,10 @@ export interface OnceOptions extends Omit<AcquireOptions, 'limit'> {
   /**
    * How long a period is remembered as done, in milliseconds. It must be longer than any server can be late. In a
    * quorum with a member that cannot tell how long a lock still lives (Memcached), this time begins anew whenever a
-   * server comes late. Default: 24 hours, or a little longer than the day, week, month, quarter or year that the
-   * period names.
+   * server comes late.
+   *
+   * Required if the period has no year. Default: 26 hours, or a little longer than the week, month, quarter or year that
+   * the period names. The default begins anew with each call that finds the period done.
    */
   retain?: number | undefined;
 }
@@ -100,6 +102,8 @@ export interface ResolvedOptions {
   readonly limit: number;
   readonly wait: number;
   readonly waitForStore?: boolean;
+  /** Whether a call of `once` that finds its period done renews the marker. */
+  readonly renewsMarker?: boolean;
   /** Aborts the signal of the lease, too, although the lease is still held: its holder is asked to release it. */
   readonly recall?: AbortSignal | undefined;
 }

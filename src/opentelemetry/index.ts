@@ -4,6 +4,7 @@
  * @module dlock-js/opentelemetry
  */
 import { type Meter, metrics, type Tracer, trace } from '@opentelemetry/api';
+import { checkOptions } from '../base/arguments/arguments.js';
 import { bounded, withoutIds } from './groups.js';
 import { recordMetrics } from './metrics.js';
 import { traceSpans } from './spans.js';
@@ -44,8 +45,10 @@ export interface InstrumentOptions {
  * ```
  *
  * @returns a function that stops the recording, and ends the spans of leases that are still held.
+ * @throws TypeError for an unknown option.
  */
 export function instrument(options: InstrumentOptions = {}): () => void {
+  checkOptions('instrument', options, ['meter', 'tracer', 'groupOf']);
   const {
     meter = metrics.getMeter('dlock-js'),
     tracer = trace.getTracer('dlock-js'),

@@ -1,6 +1,7 @@
 /** `job.run`: runs the body now, under the job's lock. */
 import type { Outcome } from '../api/locked.js';
 import { requirements } from '../base/arguments/arguments.js';
+import { isTemporal, type TemporalValue } from '../base/arguments/temporal.js';
 import { forCaller } from '../base/errors/caller-stacks.js';
 import { clock } from '../base/time/clock.js';
 import { enterGroup } from './group.js';
@@ -9,9 +10,11 @@ import { jobNamed, type Plan } from './plan.js';
 import { RunRecords } from './records.js';
 import { type Slot, slotAt } from './timetable.js';
 
+export type RunTime = Date | string | TemporalValue<'Instant' | 'ZonedDateTime'>;
+
 export async function runByHand(
   plan: Plan,
-  time: Date | string | undefined,
+  time: RunTime | undefined,
 ): Promise<Outcome<unknown, 'held' | 'done'>> {
   const records = new RunRecords(plan, time === undefined ? extraSlot(plan) : readSlot(plan, time));
   let result: Result;
@@ -68,13 +71,11 @@ function extraSlot({ timetable }: Plan): Slot {
   return { time, end: timetable.after(time), period, isExtra: true };
 }
 
-function readSlot({ name, timetable }: Plan, given: Date | string): Slot {
+function readSlot({ name, timetable }: Plan, given: RunTime): Slot {
   const must = requirements(jobNamed(name));
-  // Without a zone, a string would mean another time on each machine.
-  const isTime =
-    typeof given === 'string' ? /(Z|[+-]\d\d:?\d\d)$/.test(given) : typeof given === 'object';
-  const time = isTime ? new Date(given ?? NaN).getTime() : NaN;
-  const kinds = 'be a Date, or a period such as "2026-11-24T05:00:00Z"';
+  const time = epochMsOf(given);
+  const kinds =
+    'be a Date, an Instant or ZonedDateTime of Temporal, or a valid period such as "2026-11-24T05:00:00Z"';
   must(TypeError, !Number.isNaN(time), 'The time of a run', kinds, given);
   const slot = slotAt(timetable, timetable.after(time - 1));
   // A run in the future would be done now, and skipped when it is due.
@@ -83,4 +84,21 @@ function readSlot({ name, timetable }: Plan, given: Date | string): Slot {
   const due = `be one at which the job is due${example}`;
   must(RangeError, slot.time === time, 'The time of a run', due, new Date(time).toISOString());
   return slot;
+}
+
+/** ISO 8601 with a zone. Without one, a string would mean another time on each machine. */
+const isoTime = /^(\d{4}-\d\d-(\d\d))[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/;
+
+/** NaN unless the value names exactly one moment. */
+function epochMsOf(given: RunTime): number {
+  if (isTemporal(given, 'Instant', 'ZonedDateTime')) return given.epochMilliseconds;
+  if (typeof given === 'string') {
+    // `Date.parse` guesses: it reads 01-02-2026 as the 2nd of January, and the 30th of February as a day in March.
+    const [time = '', date = '', day] = isoTime.exec(given.trim()) ?? [];
+    return new Date(date).getUTCDate() === Number(day) ? Date.parse(time) : NaN;
+  }
+  // Like a Date, the objects of Day.js and Luxon have their time in `valueOf`. In those of Temporal, that method throws.
+  const isDateLike = typeof given === 'object' && given !== null && !(Symbol.toStringTag in given);
+  const ms = isDateLike ? given.valueOf?.() : undefined;
+  return typeof ms === 'number' ? new Date(ms).getTime() : NaN;
 }

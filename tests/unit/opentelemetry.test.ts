@@ -326,13 +326,13 @@ describe('spans', () => {
     const store = new MemoryStore();
     const readers = await Promise.all([1, 2].map(() => acquire(store, 'catalogue', { limit: 2 })));
     for (const reader of readers) await reader.release();
-    await once(store, 'import', 'today', () => {});
+    await once(store, 'import', '2026-11-24', () => {});
     const holds = named('dlock hold catalogue');
     assert.equal(new Set(holds.map(({ attributes }) => attributes['dlock.lease.token'])).size, 2);
     for (const { attributes } of holds) assert.equal(attributes['dlock.lock.limit'], 2);
     assert.deepEqual(
       named('dlock hold import').map(({ attributes }) => attributes['dlock.lock.period']),
-      ['today', undefined],
+      ['2026-11-24', undefined],
     );
   });
 
@@ -398,3 +398,8 @@ describe('instrument', () => {
 function parentOf({ parentSpanContext }: ReadableSpan): string | undefined {
   return finished().find((span) => span.spanContext().spanId === parentSpanContext?.spanId)?.name;
 }
+
+test('an unknown option is refused, and so is a meter in the place of the options', () => {
+  assert.throws(() => instrument({ groupBy: String } as never), /Unknown option "groupBy"/);
+  assert.throws(() => instrument(new MeterProvider().getMeter('a') as never), TypeError);
+});

@@ -1,12 +1,13 @@
 /** Times as text, such as `30s`: the one parser of the library and the command. */
+import type { TemporalValue } from './temporal.js';
 
 /**
- * A number of milliseconds, or a string with units: `'500ms'`, `'30s'`, `'5m'`, `'1.5h'`, `'1h30m'`, `'7 days'`, `'2w'`,
- * `'1y'`. An option that accepts `Infinity` also accepts `'forever'`.
+ * A number of milliseconds, a `Temporal.Duration`, or a string with units: `'500ms'`, `'30s'`, `'5m'`, `'1.5h'`,
+ * `'1h30m'`, `'7 days'`, `'2w'`, `'1y'`. An option that accepts `Infinity` also accepts `'forever'`.
  */
-export type Duration = number | string;
+export type Duration = number | string | TemporalValue<'Duration'>;
 
-/** The type `Options`, in which each time may also be text, such as `'30s'`. */
+/** The type `Options`, in which each time may also be text, such as `'30s'`, or a `Temporal.Duration`. */
 export type WithDurations<Options> = {
   [Name in keyof Options]: Name extends
     | 'ttl'
@@ -15,9 +16,11 @@ export type WithDurations<Options> = {
     | 'minHold'
     | 'maxHold'
     | 'retain'
-    ? Options[Name] | string
+    ? Options[Name] | Duration
     : Options[Name];
 };
+
+export const weekMs = 604_800_000;
 
 /** The spellings of each unit, and its milliseconds. A year has 365.25 days. */
 const units: readonly (readonly [RegExp, number])[] = [
@@ -26,15 +29,17 @@ const units: readonly (readonly [RegExp, number])[] = [
   [/^(m|mins?|minutes?)$/i, 60_000],
   [/^(h|hrs?|hours?)$/i, 3_600_000],
   [/^(d|days?)$/i, 86_400_000],
-  [/^(w|weeks?)$/i, 604_800_000],
+  [/^(w|weeks?)$/i, weekMs],
   [/^(y|yrs?|years?)$/i, 31_557_600_000],
 ];
 
 /**
  * Whole milliseconds, or undefined if the text is not a duration. Only `0` needs no unit: `30` could mean seconds.
- * Larger units come first: in `1m 15d`, the `m` is probably meant as a month.
+ * Larger units come first: in `1m 15d`, the `m` is probably meant as a month. Space around the text is ignored, since
+ * a value from a file ends with a line break.
  */
-export function parseDuration(text: string): number | undefined {
+export function parseDuration(padded: string): number | undefined {
+  const text = padded.trim();
   if (text === '0') return 0;
   if (text.length > 100) return undefined;
   let sum = 0;
@@ -52,7 +57,7 @@ export function parseDuration(text: string): number | undefined {
 
 /** Whether a time means "no limit". */
 export function isForever(time: Duration): boolean {
-  return time === Infinity || time === 'forever';
+  return time === Infinity || (typeof time === 'string' && time.trim() === 'forever');
 }
 
 /** A warning for a valid duration that was probably meant otherwise: in systemd and Day.js, `M` is a month. */

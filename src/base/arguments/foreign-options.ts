@@ -27,6 +27,13 @@ const table: readonly [library: string, options: string, remedy: string][] = [
   ['@Cron', 'utcOffset', 'pass "timeZone" to schedule'],
   ['@Cron', 'waitForCompletion', 'leave it out, since schedule always works that way'],
   ['@Cron', 'initialDelay', 'call schedule later'],
+  ['navigator.locks', 'ifAvailable', 'leave it out, since locked does not wait by default'],
+  ['navigator.locks', 'mode', 'pass "limit" as Infinity to locked, for a shared lock'],
+  [
+    'navigator.locks',
+    'steal',
+    'leave it out, since only dlock --break takes a lock from its holder',
+  ],
   ['flock', '-c', 'write -- sh -c before the script'],
   ['flock', '-s', 'write --shared'],
   ['flock', '-w', 'write --wait with a unit, as in --wait 10s'],

@@ -6,8 +6,7 @@ import { defaults } from './defaults.js';
 /** A longer label is an id. The limit also keeps the patterns below fast. */
 const longestLabel = 200;
 
-const hour = 3_600_000;
-const day = 24 * hour;
+const day = 86_400_000;
 
 /** The parts of a date. A colon is no separator, since it usually sets an id apart. */
 const year = '(?<![0-9])20[0-9]{2}';
@@ -23,7 +22,7 @@ const pattern = (...forms: string[]) => new RegExp(forms.join('|'), 'iu');
 /** Such as `2026-11-24T05` or `11/24/2026, 5:00`. */
 const timeOfDay = pattern(`${date}T[0-9]`, `${year},? [0-9]{1,2}:[0-9]{2}`, `${date} [0-9]{2}`);
 
-/** The usual ways to write a unit of the calendar, each with a time that is somewhat longer. The first match counts. */
+/** The usual ways to write a unit that is longer than a day, each with a time that is somewhat longer. The first match counts. */
 const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
   // 2026-Q4, Q4 2026
   [pattern(`${year}(${dash})?Q[1-4]${wordEnd}`, `Q[1-4]${dash}${year}${wordEnd}`), 93 * day],
@@ -37,8 +36,6 @@ const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
   ],
   // 2026-W48
   [pattern(`${year}(${dash})?W[0-9]{1,2}${wordEnd}`), 8 * day],
-  // 2026-11-24, 20261124, 24.11.2026
-  [pattern(date + wordEnd), 26 * hour],
   // FY2026, 2026, 2026-H2, 11/2026, 2026-27. Beside a longer number, a bare year is more likely a part of an id.
   [
     pattern(
@@ -57,42 +54,43 @@ function retainFor(label: string): number {
   return Math.max(defaults.retain, ...times);
 }
 
-/** The other labels of the calendar could also be ids, such as the order `2042`. */
-const certainMonthOrQuarter = /^20\d\d-(0[1-9]|1[0-2]|Q[1-4])$/;
-
 /**
  * The default of `retain`, in milliseconds. It outlasts a period that is named by the calendar, even with other words
  * before or after the date.
  *
- * @throws RangeError if the store cannot remember a month or a quarter until it is over.
+ * @throws RangeError if the store cannot remember such a period until it is over.
  */
 export function defaultRetain(period: string, maxTtl = Infinity): number {
   const retain = retainFor(period);
-  if (retain <= maxTtl || !certainMonthOrQuarter.test(period)) return Math.min(retain, maxTtl);
+  if (retain <= maxTtl || retain === defaults.retain) return Math.min(retain, maxTtl);
   throw new RangeError(
     `The period ${shown(period)} could run twice, since this store remembers it for at most ${Math.round(maxTtl / day)} days: use another store, or set a shorter retain if the job only starts early in the period`,
   );
 }
 
-/** Text that could also be an id is left out: `123456d` is a hash of git, and `fix-undefined-id` a branch. */
+/**
+ * A year at the start of a number, or at the end of a date such as 24112026. Mocked clocks begin around 1970. A number
+ * such as 20828 counts the days since then: it would pass today, and be refused from day 21000 on.
+ */
+const anyYear = /(?<!\d)(?!20[7-9]\d\d(?!\d))(\d{4}(?=\d{4}(?!\d)))?(1969|1970|20\d\d)/;
+
+/*
+ * The rule about the year refuses a mistake in any spelling. So the patterns below are only for those that it misses:
+ * the caller has set `retain`, or the mistake stands beside a year. They leave out text that could also be an id:
+ * `123456d` is a hash of git, and `fix-undefined-id` a branch.
+ */
 const schedules = [
-  /^@?(hourly|daily|nightly|midnight|weekly|monthly|quarterly|yearly|annually)$|^@every\s/i,
-  /^(every )?([1-9]\d?[dwy]|[1-9]\d{0,2}(ms|[smh])|[1-9]\d{0,3}00m?s|1440m)$/,
-  /^([1-9]h(15|30|45)m|([1-9]\d?h)?\d\d?m0s)$/,
-  /^(every )?(\d*\.\d+ ?|[1-9]\d{0,2} )[smhdw]$/,
-  /^[1-9]\d{0,2} ?(sec|second|min|minute|hr|hour|day|week|month|year)s?$/i,
-  /^(?!.*20\d\d)every (\d+ ?)?(sec|second|min|minute|hr|hour|[a-z]*day|week|month|year)s?\b/i,
+  /^@?(hourly|daily|nightly|weekly|monthly|quarterly|yearly)$/i,
+  /^([1-9]\d?[dwy]|[1-9]\d{0,2}(ms|[smh])|[1-9]\d{0,3}00m?s)$/,
   // A cron pattern: five to seven fields, of which the first two have no letters.
   /^(?=.*\*)([\d*?,/-]+\s+){2}([\w*?,/#-]+\s+){2,4}[\w*?,/#-]+$/,
 ];
 
 /** A command, a variable or a format that no shell, template or `date` has replaced. */
 const unexpanded = [
-  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`/,
+  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}/,
   // After other text, a single word may be data, as in `invoice-17:$USD`. Beside a date or a timestamp, so may `$BTC_USD`.
   /^\$[A-Z_]{2,20}$|^(?!.*(20\d\d|\d{6}))(.*[-_:/. ])?\$[A-Z]+(_[A-Z]+)+$/,
-  /(^|[-_:/. ])\$(date|time|datetime|timestamp|now|period|hour|day|today|yesterday|week|month|year)([-_:/. ]\D{1,20})?$/i,
-  /%(date|time)%/i,
   /(^|[-+ ])(\\?%[A-Za-z][-_:/. T]?)+$/,
 ];
 
@@ -108,8 +106,22 @@ const mistakes: readonly (readonly [labels: readonly RegExp[], reason: string])[
   [missingValues, 'contains a missing or invalid value: check the code that builds it'],
 ];
 
-/** Why the period can only be a mistake, and the remedy. All runs would have this period, and only the first would run. */
-export function periodMistake(period: string): string | undefined {
-  if (period.length > longestLabel) return undefined;
-  return mistakes.find(([labels]) => labels.some((label) => label.test(period)))?.[1];
+/**
+ * Why the period is refused, and the remedy.
+ *
+ * A label without a year is either an interval or an id. With an interval, all runs would have the same period, and only
+ * the first would run. For an id, no default of `retain` is right: a webhook can come again for days.
+ *
+ * @param option how the caller spells the option `retain`.
+ */
+export function periodMistake(
+  period: string,
+  hasRetain: boolean,
+  option = 'retain',
+): string | undefined {
+  const label = period.trim();
+  const matches = (form: RegExp) => label.length <= longestLabel && form.test(label);
+  const reason = mistakes.find(([forms]) => forms.some(matches))?.[1];
+  if (reason || hasRetain || anyYear.test(label)) return reason;
+  return `has no year. If the job recurs, pass the time of this run, such as 2026-11-24T05, and not its interval. If this is an id, set ${option} to how long it must be remembered, such as 7d`;
 }

@@ -1,6 +1,7 @@
 /** Invalid options, names and bodies are rejected before any request, with a helpful message. */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
+import { runInNewContext } from 'node:vm';
 import { acquire, tryAcquire } from '../../../src/api/acquire.js';
 import { adopt } from '../../../src/api/adopt.js';
 import { acquireAll } from '../../../src/api/all/index.js';
@@ -23,7 +24,7 @@ const functions: Record<string, (options: object) => Promise<unknown>> = {
   tryAcquire: (options) => tryAcquire(store, 'import', options),
   acquire: (options) => acquire(store, 'import', options),
   locked: (options) => locked(store, 'import', () => {}, options),
-  once: (options) => once(store, 'import', 'now', () => {}, options),
+  once: (options) => once(store, 'import', '2026-11-24T05', () => {}, options),
   adopt: (options) => adopt(store, ticket, options),
 };
 
@@ -78,7 +79,7 @@ test('a function in the place of the options has a message of its own', async ()
   const body = () => {};
   const swapped = locked(store, 'import', { wait: 1 } as never, body as never);
   await assertRefused(swapped, TypeError, /The body.*must be a function.*an object with/);
-  const missing = once(store, 'import', 'now', undefined as never);
+  const missing = once(store, 'import', '2026-11-24T05', undefined as never);
   await assertRefused(missing, TypeError, /The body.*not undefined/);
   const withoutPeriod = once(store, 'import', body as never, undefined as never);
   await assertRefused(withoutPeriod, TypeError, /The period.*not a function/);
@@ -88,6 +89,40 @@ test('a function in the place of the options has a message of its own', async ()
     TypeError,
     /first argument must be a LockStore, .* not "import"/,
   );
+});
+
+describe('an object in the place of the options', () => {
+  for (const [name, call] of Object.entries(functions)) {
+    test(`${name} refuses one that has none of its options`, async () => {
+      const others = [AbortSignal.abort(), new Date(), new Map(), [], Promise.resolve({}), null];
+      for (const other of [...others, Temporal.Duration.from('PT5M')])
+        await assertRefused(call(other as never), TypeError, /The options .* \{ ttl, renew, /);
+    });
+  }
+
+  test('release refuses it, and keeps the lock', async () => {
+    await using lease = await acquire(store, 'import');
+    const minutes = Temporal.Duration.from('PT5M');
+    await assert.rejects(
+      lease.release(minutes as never),
+      /\{ after \}, not an instance of Duration/,
+    );
+    assert.ok(lease.held);
+  });
+
+  test('options may be an instance, have no prototype, or come from another context', async () => {
+    class Config {
+      get ttl() {
+        return 7_000;
+      }
+    }
+    const bare = Object.assign(Object.create(null), { ttl: 7_000 });
+    for (const options of [new Config(), bare, runInNewContext('({ ttl: 7000 })')]) {
+      await using _ = await acquire(store, 'import', options);
+      assert.equal(store.requests.at(-1)?.ttl, 7_000);
+    }
+    await using _ = await acquire(store, 'import', runInNewContext('({})'));
+  });
 });
 
 test('adopt rejects a ttl that acquire would reject', async () => {
@@ -107,7 +142,7 @@ test('the timeout of a store must be one that Node.js can wait for', async () =>
 
 describe('names of locks', () => {
   test('must not begin with NUL', async () => {
-    for (const name of ['\0', '\0import', '\0\0import', periodLock('import', 'now')]) {
+    for (const name of ['\0', '\0import', '\0\0import', periodLock('import', '2026-11-24T05')]) {
       await assert.rejects(tryAcquire(store, name), /must not begin with NUL/);
       await assert.rejects(adopt(store, { ...ticket, name }), /must not begin with NUL/);
     }
@@ -129,10 +164,16 @@ describe('names of locks', () => {
   });
 
   test('show the period as the caller wrote it', async () => {
-    assert.equal(lockNamed(periodLock('import', 'now')), 'lock "import", period "now"');
+    assert.equal(
+      lockNamed(periodLock('import', '2026-11-24T05')),
+      'lock "import", period "2026-11-24T05"',
+    );
     store.answers.acquire = [{ granted: true }, new Error('no route')];
-    const failing = once(store, 'import', 'now', () => {});
-    await assert.rejects(failing, { lock: 'import', message: /lock "import", period "now"/ });
+    const failing = once(store, 'import', '2026-11-24T05', () => {});
+    await assert.rejects(failing, {
+      lock: 'import',
+      message: /lock "import", period "2026-11-24T05"/,
+    });
   });
 });
 
@@ -149,7 +190,7 @@ test('a name with more than a million characters is rejected before any request'
     tryAcquire: tryAcquire(store, long),
     acquire: acquire(store, long),
     locked: locked(store, long, () => {}),
-    once: once(store, long, 'now', () => {}),
+    once: once(store, long, '2026-11-24T05', () => {}),
     'the period of once': once(store, 'import', long, () => {}),
     lead: lead(store, long, () => {}),
     acquireAll: acquireAll(store, ['import', long]),
@@ -183,11 +224,11 @@ test('messages call the objects of Dlock by their public names', async () => {
   assert.match(await refusalOf(lease), /not an instance of Lease$/);
   await using leases = await acquireAll(store, ['a', 'b']);
   assert.match(await refusalOf(leases), /not an instance of Leases$/);
-  const ran = await once(store, 'report', 'now', (...given) => refusalOf(given[1]));
+  const ran = await once(store, 'report', '2026-11-24T05', (...given) => refusalOf(given[1]));
   assert.match(ran.ran && ran.value, /not an instance of Run$/);
 });
 
 test('a store that cannot record a run is refused with the remedy, and without its class', async () => {
-  const running = once(store, 'import', 'now', (_lease, _run) => {});
+  const running = once(store, 'import', '2026-11-24T05', (_lease, _run) => {});
   await assert.rejects(running, /remove the body's second parameter, or keep .* MongoDB$/);
 });

@@ -41,20 +41,20 @@ test('invalid arguments are refused with their cause', () => {
     [['--wait', '5s', '-v', '--', 'true'], /name of the lock is missing$/],
     [['-n', '0', 'job', '--', 'true'], /at least 1/],
     [['-n', '2', '--shared', 'job', '--', 'true'], /choose one/],
-    [['-n', '2', '--once', 'today', 'job', '--', 'true'], /cannot be combined/],
-    [['--also', 'a', '--once', 'today', 'job', '--', 'true'], /cannot be combined/],
+    [['-n', '2', '--once', '2026-11-24', 'job', '--', 'true'], /cannot be combined/],
+    [['--also', 'a', '--once', '2026-11-24', 'job', '--', 'true'], /cannot be combined/],
     [['backup', 'pg_dump', '-h', 'db'], /put -- between/],
     [['deploy', 'helm', '--version', '2'], /put -- between/],
     [['backup', 'rsync', '-a'], /Unknown option '-a'; put -- between/],
     [['backup', 'du', '-h', '--', '.'], /one name of a lock/],
     [['--status', 'job', '--', 'true'], /one lock, and no command/],
     [['--status', '--ttl', '5s'], /--ttl cannot be combined with --status/],
-    [['--status', '--once', 'today'], /--once requires the name/],
+    [['--status', '--once', '2026-11-24'], /--once requires the name/],
     [['--status', '--break', 'job'], /choose one/],
     [['--check'], /--check requires --store or DLOCK_STORE/],
     [['--check', 'job'], /--check takes no lock and no command/],
     [['--check', '--', 'true'], /--check takes no lock and no command/],
-    [['--check', '--once', 'today'], /--check takes no lock/],
+    [['--check', '--once', '2026-11-24'], /--check takes no lock/],
     [['--check', '--ttl', '5s'], /--ttl cannot be combined with --check/],
     [['--check', '--status'], /--check cannot be combined with --status/],
     [['--break'], /--break requires the name/],
@@ -85,14 +85,16 @@ test('DLOCK_OWNER replaces the owner, or turns it off', () => {
 
 test('1M is a minute in every option, with a warning', () => {
   for (const option of ['--ttl', '--wait', '--min-hold', '--max-hold', '--retain', '--grace']) {
-    const settings = read('--once', 'today', option, '1M');
+    const settings = read('--once', '2026-11-24', option, '1M');
     assert.match(settings.warnings.join(), new RegExp(`^${option} 1M .* minutes`));
-    assert.deepEqual({ ...settings, warnings: [] }, read('--once', 'today', option, '1m'));
+    assert.deepEqual({ ...settings, warnings: [] }, read('--once', '2026-11-24', option, '1m'));
   }
 });
 
 test('a period is refused if it is a schedule, or was not expanded', () => {
   for (const period of ['1h', '0 * * * *', '$(date -u +%FT%H)'])
     assert.throws(() => read('--once', period), /the period ".*" of --once .*: /);
+  assert.throws(() => read('--once', 'v1.2.3'), /has no year.* set --retain /);
+  assert.equal(read('--once', 'v1.2.3', '--retain', '1y').period, 'v1.2.3');
   assert.equal(read('--once', '2026-12').period, '2026-12');
 });

@@ -98,13 +98,35 @@ test('stop aborts a run by hand and waits for it, and later ones are refused', a
   await assert.rejects(job.run(), { name: 'AbortError' });
 });
 
+test('run(time) takes a moment in each of its forms', async () => {
+  const job = server(() => {});
+  const instant = Temporal.Instant.from(period);
+  assert.equal((await job.run(instant)).ran, true);
+  const strings = [`${period}\n`, '2027-01-01T06:00+01:00', '2026-12-31 23:00:00.000-0600'];
+  const ofLibrary = { valueOf: () => five } as Date;
+  for (const time of [instant.toZonedDateTimeISO('Asia/Tokyo'), ofLibrary, ...strings])
+    assert.deepEqual(await job.run(time), { ran: false, reason: 'done' });
+  assert.deepEqual(
+    runs.map((run) => run.period),
+    [period],
+  );
+});
+
 test('run(time) refuses a time at which the job is not due, before any request', async () => {
   const job = server(undefined, { pattern: '@daily' });
   await until(0);
   shared.requests = 0;
   await assert.rejects(job.run(period), /job is due, such as "2027-01-01T00:00:00Z"/);
-  for (const time of ['2027-01-02T00:00', 'Z', new Date(NaN), five, null, {}]) {
-    await assert.rejects(job.run(time as never), /must be a Date, or a period such as/);
+  const strings = [
+    '2027-01-02T00:00',
+    'Z',
+    '01-02-2026',
+    '2026-02-30T00:00:00Z',
+    '2026-13-01T00:00Z',
+  ];
+  const dayWithoutZone = Temporal.PlainDate.from('2027-01-01');
+  for (const time of [...strings, dayWithoutZone, new Date(NaN), five, null, {}, ['2027-01-01']]) {
+    await assert.rejects(job.run(time as never), /must be a Date, .* or a valid period such as/);
   }
   assert.equal(shared.requests, 0);
 });

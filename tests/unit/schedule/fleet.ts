@@ -54,7 +54,7 @@ export function connect(): LockStore {
 }
 
 export type Body = (lease: Lease, run: ScheduledRun) => unknown;
-export type Options = ScheduleOptions & { pattern?: string; store?: LockStore };
+export type Options = ScheduleOptions & { pattern?: string | Temporal.Duration; store?: LockStore };
 
 /** A body that returns early if its signal aborts. */
 export const working = (ms: number) => (lease: Lease) => sleepUnlessAborted(ms, lease.signal);

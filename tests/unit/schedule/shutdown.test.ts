@@ -42,6 +42,20 @@ for (const [title, stop] of Object.entries(stops)) {
   }
 }
 
+for (const [title, grace] of Object.entries({
+  'a Temporal.Duration': Temporal.Duration.from('PT25S'),
+  'text from a file': '25s\n',
+  'options without a prototype': Object.assign(Object.create(null), { wait: '25s' }),
+})) {
+  test(`stop takes its grace period as ${title}`, async () => {
+    const job = server(working(hour));
+    await until(1_000);
+    void job.stop(grace);
+    await until(minute);
+    assert.equal(runs[0]?.end, 26_000);
+  });
+}
+
 test('a body that returns early at the signal which stops its job is not done', async () => {
   const shutdown = new AbortController();
   const { signal } = shutdown;

@@ -23,12 +23,13 @@ test('a duration is a number and a unit', () => {
     '1w': 6048e5,
     '1y': 315576e5,
     '1h30m': 54e5,
+    ' 50s\r\n': 5e4,
     '3h 12m': 1152e4,
     '1 day 2 hours 0.5s': 93_600_500,
   };
   for (const [text, ms] of Object.entries(valid)) assert.equal(parseDuration(text), ms, text);
   const invalid = ['', '30', '-1s', '1.s', '1 month', '1e3s', '999999y', 'forever'];
-  for (const text of [...invalid, '1h30', '1m 15d', '1h1h', '1h-30m', '1h 30m ']) {
+  for (const text of [...invalid, '1h30', '1m 15d', '1h1h', '1h-30m']) {
     assert.equal(parseDuration(text), undefined, text);
   }
 });
@@ -43,7 +44,7 @@ test('every time may be text, and 1M causes one warning', async () => {
   await lease.release({ after: '5s' });
   await assert.rejects(clock.passing(acquire(store, 'a', { wait: '4s' })), /after 4000 ms/);
   for (const ran of [true, false, true]) {
-    assert.equal((await once(store, 'b', 'p', () => {}, { retain: '1M' })).ran, ran);
+    assert.equal((await once(store, 'b', '2026-11-24T05', () => {}, { retain: '1M' })).ran, ran);
     await clock.advance(31_000);
   }
   assert.ok(await settled(store, { wait: '1s' }));

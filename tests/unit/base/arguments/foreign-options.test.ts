@@ -27,7 +27,7 @@ function foreignOptions(): string[] {
   return [...tables.matchAll(/^\|(.*)\|[^|]*\|$/gm)]
     .flatMap(([, cells = '']) => [...cells.matchAll(/`([a-z]\w+)(?:: true)?`/g)])
     .map(([, option = '']) => option)
-    .filter((option) => !others.includes(option) && option !== 'flock');
+    .filter((option) => !others.includes(option) && !['flock', 'signal', 'null'].includes(option));
 }
 
 async function hintOn(option: string, call = calls.tryAcquire): Promise<string> {

@@ -10,36 +10,43 @@ const times = fc
   .date({ min: new Date('2000-01-01'), max: new Date('2099-12-31'), noInvalidDate: true })
   .map((date) => date.toISOString());
 
-test('an interval in place of a period is a mistake, unless a time follows it', () => {
+test('even with retain, an interval in place of a period is a mistake, unless a time follows it', () => {
   const cronField = fc.constantFrom('*', '0', '*/5', '1-5', '1,15');
   const intervals = fc.oneof(
     fc
-      .tuple(fc.integer({ min: 1, max: 99 }), fc.constantFrom('s', 'm', 'h', 'd', ' days', 'min'))
+      .tuple(fc.integer({ min: 1, max: 99 }), fc.constantFrom('s', 'm', 'h', 'd', 'w'))
       .map((words) => words.join('')),
     fc.mixedCase(fc.constantFrom('hourly', '@daily', 'nightly', 'weekly', '@monthly')),
     fc.array(cronField, { minLength: 4, maxLength: 6 }).map((fields) => `${fields.join(' ')} *`),
   );
   const shares = { refused: 0.12, accepted: 0.25 };
   return checkCases(fc.tuple(intervals, optional(times)), shares, ([interval, time]) => {
-    const mistake = periodMistake(time ? `${interval} ${time}` : interval);
+    const mistake = periodMistake(time ? `${interval} ${time}` : ` ${interval}\n`, true);
     assert.match(mistake ?? '', time ? /^$/ : /is a schedule/);
     return mistake ? 'refused' : 'accepted';
   });
 });
 
-test('so are the other usual ways to write an interval', () => {
-  const intervals = [
-    '3600s',
-    '1440m',
-    '60000ms',
-    '1.5h',
-    '1h30m',
-    '168h',
-    '1h0m0s',
-    '1 h',
-    'every monday',
-  ];
-  for (const period of intervals) assert.match(`${periodMistake(period)}`, /a schedule/, period);
+test('without retain, a label needs a year, whatever it looks like', () => {
+  const intervals = ['1440m', '1.5h', '1h30m', '1 h', '5 minutes', 'every monday', 'PT1H', 'P1D'];
+  const unexpanded = ['report-$today', '%DATE%', '`date`', 'YYYY-MM-DD', 'null', '11-24', '05:00'];
+  // The days, hours and seconds since 1970.
+  const counts = ['20828', '21000', '499872', '1799542000'];
+  for (const period of [...intervals, ...unexpanded, ...counts]) {
+    assert.match(`${periodMistake(period, false)}`, /has no year/, period);
+    assert.equal(periodMistake(period, true), undefined, period);
+  }
+  assert.match(`${periodMistake('2000ms', false)}`, /a schedule/);
+});
+
+test('a format with a year is accepted on every day, also under a mocked clock', () => {
+  const mocked = fc.constantFrom('1969-12-31', '1970-01-01');
+  return checkCases(fc.oneof(times, mocked), {}, (time) => {
+    const [y, m, d] = time.split(/[-T]/);
+    const labels = [time, `${y}${m}${d}`, `${d}${m}${y}`, `${d}.${m}.${y}`, `shop7:${y}-${m}`];
+    for (const label of labels) assert.equal(periodMistake(label, false), undefined, label);
+    return 'accepted';
+  });
 });
 
 test('the remains of a failed substitution are a mistake', () => {
@@ -48,23 +55,17 @@ test('the remains of a failed substitution are a mistake', () => {
     // biome-ignore lint/suspicious/noTemplateCurlyInString: no shell has expanded it.
     'run-${HOUR}',
     '$HOUR',
-    'report-$today',
-    'backup-$TIMESTAMP',
     'job:$CI_PIPELINE_ID',
     's3-backup-$BUILD_ID',
-    '$timestamp',
     'tenant123:$RUN_DATE',
-    'backup-$YESTERDAY',
-    '$DATE-backup',
-    '%DATE%',
     'date +\\%F',
     '{{ ds }}',
-    '`date`',
     '%Y-%m-%d',
   ];
-  for (const period of unexpanded) assert.match(`${periodMistake(period)}`, /not expanded/, period);
+  for (const period of unexpanded)
+    assert.match(`${periodMistake(period, true)}`, /not expanded/, period);
   const missing = ['undefined', 'run-undefined', '2026-NaN', '[object Promise]', 'Invalid Date'];
-  for (const period of missing) assert.match(`${periodMistake(period)}`, /missing/, period);
+  for (const period of missing) assert.match(`${periodMistake(period, true)}`, /missing/, period);
 });
 
 test('an id is no mistake, even if it looks a little like one', () => {
@@ -88,7 +89,7 @@ test('an id is no mistake, even if it looks a little like one', () => {
   ];
   ids.push('fix-undefined-id', 'evt_1NaN4xKq', '<a$b@example.org>', '$1432:example.org', '%E2%82');
   ids.push('{3F2504E0-4F89-11D3-9A0C-0305E82C3301}', 'arn:aws:s3:::bucket/*', '$('.repeat(500_000));
-  for (const id of ids) assert.equal(periodMistake(id), undefined, id.slice(0, 50));
+  for (const id of ids) assert.equal(periodMistake(id, true), undefined, id.slice(0, 50));
 });
 
 test('the default of retain outlasts the unit of the calendar that a period names', () => {
@@ -178,12 +179,12 @@ test('the default of retain outlasts the unit of the calendar that a period name
     '202699',
     'evt_2026a1',
   ])
-    assert.equal(defaultRetain(period), day, period);
+    assert.equal(defaultRetain(period), 26 * hour, period);
 });
 
-test('a month that the store cannot remember is refused, but no period that may be an id', () => {
-  const most = 30 * day;
-  for (const period of ['2026-11', '2026-Q4'])
-    assert.throws(() => defaultRetain(period, most), /^RangeError: .*30 days: .*retain/);
-  for (const id of ['2042', '202611', 'INV-2026-11']) assert.equal(defaultRetain(id, most), most);
+test('a period that the store cannot remember until it is over is refused, in any spelling', () => {
+  for (const period of ['2026-11', '2026-12\n', '2026q4', 'Q4-2026', 'invoice-2026-11', '2026'])
+    assert.throws(() => defaultRetain(period, 30 * day), /^RangeError: .*30 days: .*retain/);
+  assert.equal(defaultRetain('2026-W48', 30 * day), 8 * day);
+  assert.equal(defaultRetain('2026-11-24T05', hour), hour);
 });
