@@ -3,6 +3,7 @@
 import { onAbort } from '../../base/abort.js';
 import { requirements } from '../../base/arguments/arguments.js';
 import type { WithDurations } from '../../base/arguments/duration.js';
+import { mustBeAwaited } from '../../base/disposal.js';
 import { forCaller } from '../../base/errors/caller-stacks.js';
 import type { StoreError } from '../../base/errors/errors.js';
 import { clock } from '../../base/time/clock.js';
@@ -44,18 +45,20 @@ import { HeldLeases, type Leases } from './leases.js';
  * that were taken are released.
  * @throws TypeError or RangeError for invalid arguments, before any request.
  */
-export async function tryAcquireAll(
+export function tryAcquireAll(
   store: LockStore,
   names: readonly string[],
   options?: WithDurations<LeaseOptions>,
 ): Promise<Leases | null> {
-  const wanted = readWanted(store, names, options, leaseOptions);
-  try {
-    const outcome = await acquireInOrder(wanted);
-    return typeof outcome === 'string' ? null : outcome;
-  } catch (error) {
-    throw forCaller(error, wanted.options.signal);
-  }
+  return mustBeAwaited(async () => {
+    const wanted = readWanted(store, names, options, leaseOptions);
+    try {
+      const outcome = await acquireInOrder(wanted);
+      return typeof outcome === 'string' ? null : outcome;
+    } catch (error) {
+      throw forCaller(error, wanted.options.signal);
+    }
+  });
 }
 
 /**
@@ -81,21 +84,23 @@ export async function tryAcquireAll(
  * released.
  * @throws TypeError or RangeError for invalid arguments, before any request.
  */
-export async function acquireAll(
+export function acquireAll(
   store: LockStore,
   names: readonly string[],
   options?: WithDurations<AcquireOptions>,
 ): Promise<Leases> {
-  const wanted = readWanted(store, names, options, acquireOptions, Infinity);
-  try {
-    const outcome = await throughOutages(wanted.session, wanted.options, (left) =>
-      acquireInOrder({ ...wanted, options: left }),
-    );
-    if (typeof outcome === 'string') throw timedOut({ ...wanted, name: outcome }, wanted.options);
-    return outcome;
-  } catch (error) {
-    throw forCaller(error, wanted.options.signal);
-  }
+  return mustBeAwaited(async () => {
+    const wanted = readWanted(store, names, options, acquireOptions, Infinity);
+    try {
+      const outcome = await throughOutages(wanted.session, wanted.options, (left) =>
+        acquireInOrder({ ...wanted, options: left }),
+      );
+      if (typeof outcome === 'string') throw timedOut({ ...wanted, name: outcome }, wanted.options);
+      return outcome;
+    } catch (error) {
+      throw forCaller(error, wanted.options.signal);
+    }
+  });
 }
 
 interface Wanted {

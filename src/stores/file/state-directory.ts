@@ -127,3 +127,14 @@ export async function swap(path: string, state: State, next: State): Promise<boo
   const renamed = rename(join(path, stateName(state)), join(path, stateName(next)));
   return (await unlessMissing(renamed.then(() => true))) ?? false;
 }
+
+/**
+ * Adds the remedy to an error of Node.js's permission model. Its own message advises a flag that may have been given:
+ * `--allow-fs-write=DIRECTORY` covers the files in a directory only if that exists when the process starts.
+ */
+export function explainDenial(error: unknown, directory: string): unknown {
+  if (Object(error).code !== 'ERR_ACCESS_DENIED') return error;
+  const inside = join(directory, '*');
+  const message = `Node.js denies access to the files in ${directory}: start it with --allow-fs-read='${inside}' and --allow-fs-write='${inside}'. Without the *, these flags cover only a directory that exists at the start`;
+  return refusedSetUp('locks-fail', new Error(message, { cause: error }));
+}

@@ -18,7 +18,7 @@ let home: string;
 /** The path of a bundle of the library and its stores. */
 before(async () => {
   home = await mkdtemp(join(tmpdir(), 'dlock-surroundings-'));
-  const modules = ['index', 'stores/memory/index'];
+  const modules = ['index', 'stores/memory/index', 'stores/file/index'];
   await bundle(modules.map((path) => `export * from './src/${path}.ts';`).join('\n'), 'dlock.cjs');
 });
 after(() => rm(home, { recursive: true, force: true }));
@@ -95,6 +95,38 @@ test('a process that waits to lead stays alive, even in an outage, and prints no
   `);
   assert.deepEqual([stdout, stderr, exitCode], ['led', '', 0]);
 });
+
+test('Dlock runs where Temporal is missing', async () => {
+  const source = `
+    const store = new dlock.MemoryStore({ ttl: '1m' });
+    dlock.once(store, 'a', '2026-11', () => typeof Temporal, { wait: '1s' }).then(console.log);
+  `;
+  const { stdout } = await program(source, '--no-harmony-temporal');
+  assert.equal(stdout, "{ ran: true, value: 'undefined' }");
+});
+
+test('`remaining` serves as a time limit, on the real clock', async () => {
+  await using lease = await acquire(new MemoryStore(), 'a');
+  for (let i = 0; i < 5; i++) assert.equal(AbortSignal.timeout(lease.remaining).aborted, false);
+});
+
+for (const [flag, other] of [
+  ['write', 'read'],
+  ['read', 'write'],
+] as const) {
+  test(`if --allow-fs-${flag} names a directory that does not exist yet, the error has the remedy`, async () => {
+    const directory = join(home, `locks-${flag}`);
+    const source = `dlock.locked(new dlock.FileStore(${JSON.stringify(directory)}), 'a', () => {})
+      .then(({ ran }) => console.log(ran), (error) => console.log(error.refusal, error.message));`;
+    const start = (...flags: string[]) =>
+      program(source, '--permission', `--allow-fs-read=${join(home, 'dlock.cjs')}`, ...flags);
+    const { stdout } = await start(`--allow-fs-${flag}=${directory}`, `--allow-fs-${other}=*`);
+    assert.match(stdout, /^locks-fail /);
+    await rm(directory, { recursive: true });
+    const remedy = stdout.replaceAll("'", '').match(/--allow-fs-\w+=\S+\*/g) ?? [];
+    assert.equal((await start(...remedy)).stdout, 'true');
+  });
+}
 
 const fakes = {
   'node:test'() {
