@@ -6,28 +6,34 @@
  */
 import { warnOnce } from './errors/warnings.js';
 
+/** Gets work that no caller awaits, so that a store which is closed next can wait for it. That work never rejects. */
+type Track = (work: Promise<unknown>) => void;
+
 /** Implements `Symbol.dispose`, which a plain `using` calls at the end of its block. */
-export function disposeInBackground(resource: AsyncDisposable): void {
+export function disposeInBackground(resource: AsyncDisposable, track?: Track): void {
   warnOnce(
     '"using" does not wait until a lease is released, a job is stopped or a store is closed: write "await using"',
     'DLOCK_MISSING_AWAIT',
   );
-  void resource[Symbol.asyncDispose]();
+  const disposal = Promise.resolve(resource[Symbol.asyncDispose]());
+  track?.(disposal);
 }
 
-/** Calls `acquire`, and returns its promise, on which `using` and `await using` throw before their block begins. */
-export function mustBeAwaited<T extends AsyncDisposable | null>(
-  acquire: () => Promise<T>,
+/** Makes `using` and `await using` throw for this promise, and returns it. */
+export function refuseUsing<T extends AsyncDisposable | null>(
+  promise: Promise<T>,
+  track?: Track,
 ): Promise<T> {
-  return Object.defineProperty(acquire(), Symbol.dispose, missingAwait);
+  // A getter, since a method would be called only after the block had run without its lock.
+  return Object.defineProperty(promise, Symbol.dispose, {
+    get() {
+      const disposal = promise
+        .then((resource) => resource?.[Symbol.asyncDispose]())
+        .catch(() => {});
+      track?.(disposal);
+      throw new TypeError(
+        '"using" got a promise, so an await is missing before the call, as in: await using lease = await tryAcquire(store, name)',
+      );
+    },
+  });
 }
-
-/** A getter, since a method would be called only after the block had run without its lock. */
-const missingAwait = {
-  get(this: Promise<AsyncDisposable | null>): never {
-    this.then((resource) => resource?.[Symbol.asyncDispose]()).catch(() => {});
-    throw new TypeError(
-      '"using" got a promise, so an await is missing before the call, as in: await using lease = await tryAcquire(store, name)',
-    );
-  },
-};

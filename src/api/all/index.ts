@@ -3,7 +3,6 @@
 import { onAbort } from '../../base/abort.js';
 import { requirements } from '../../base/arguments/arguments.js';
 import type { WithDurations } from '../../base/arguments/duration.js';
-import { mustBeAwaited } from '../../base/disposal.js';
 import { forCaller } from '../../base/errors/caller-stacks.js';
 import type { StoreError } from '../../base/errors/errors.js';
 import { clock } from '../../base/time/clock.js';
@@ -20,6 +19,7 @@ import {
 import { Session } from '../../session/session.js';
 import type { LockStore } from '../../store.js';
 import { acquireOrWait, timedOut } from '../acquire.js';
+import { mustBeAwaited } from '../must-be-awaited.js';
 import { throughOutages } from '../outages.js';
 import { JointTries } from './joint-tries.js';
 import { acquireLaterLock } from './later-lock.js';
@@ -50,7 +50,7 @@ export function tryAcquireAll(
   names: readonly string[],
   options?: WithDurations<LeaseOptions>,
 ): Promise<Leases | null> {
-  return mustBeAwaited(async () => {
+  return mustBeAwaited(store, async () => {
     const wanted = readWanted(store, names, options, leaseOptions);
     try {
       const outcome = await acquireInOrder(wanted);
@@ -89,7 +89,7 @@ export function acquireAll(
   names: readonly string[],
   options?: WithDurations<AcquireOptions>,
 ): Promise<Leases> {
-  return mustBeAwaited(async () => {
+  return mustBeAwaited(store, async () => {
     const wanted = readWanted(store, names, options, acquireOptions, Infinity);
     try {
       const outcome = await throughOutages(wanted.session, wanted.options, (left) =>
