@@ -22,16 +22,20 @@ export function checkStoreArgument(store: LockStore): void {
 }
 
 /** Checks the period, and returns its label. Callers easily forget it, and pass the body in its place. */
-export function readPeriod(name: string, given: unknown, hasRetain: boolean): string {
+export function readPeriod(name: string, given: unknown): string {
   const period = isTemporal(given, 'PlainDate', 'PlainYearMonth', 'Instant') ? `${given}` : given;
   checkLength(`The period of ${lockNamed(name)}`, period, longestName);
   const isPeriod = typeof period === 'string' && period !== '' && period.isWellFormed();
   const kinds =
     'be a non-empty, well-formed string, or a PlainDate, PlainYearMonth or Instant of Temporal';
   requirements(lockNamed(name))(TypeError, isPeriod, 'The period', kinds, period);
-  const mistake = periodMistake(period as string, hasRetain);
-  if (mistake) throw new TypeError(`The period ${shown(period)} of ${lockNamed(name)} ${mistake}`);
   return period as string;
+}
+
+/** Refuses a label that would be the same for all runs, and an id without `retain`. */
+export function checkLabel(name: string, label: string, hasRetain: boolean): void {
+  const mistake = periodMistake(label, hasRetain);
+  if (mistake) throw new TypeError(`The period ${shown(label)} of ${lockNamed(name)} ${mistake}`);
 }
 
 /** Checks the body. Callers easily pass the options before it. */

@@ -14,25 +14,28 @@ const known = ['wait'];
 /** Undefined if the caller has given no grace period. @throws TypeError or RangeError. */
 export function readGraceMs(name: string, given: unknown): number | undefined {
   const stop = `stop() of ${jobNamed(name)}`;
+  // The time until a deadline that has passed is negative, and so is the code of a child process that could not start.
+  if (typeof given === 'number') return readWait(stop, Math.max(0, given));
   if (isMeantAsTime(given)) return readWait(stop, given);
   if (!isMeantAsOptions(given)) return undefined;
   checkOptions(stop, given, known);
   return given.wait == null ? undefined : readWait(stop, given.wait);
 }
 
-/** Also true for an invalid time, such as NaN, `'25'` or `'PT25S'`, so that the caller is told what to write. */
+/** Also true for an invalid time, such as `'25'` or `'PT25S'`, so that the caller is told what to write. */
 function isMeantAsTime(given: unknown): given is Duration {
-  if (typeof given === 'string') return /^\s*([-+.]?\d|PT?\d|(forever|Infinity)\s*$)/i.test(given);
-  // The event `close` of a child process that could not start has a negative code.
-  return typeof given === 'number' ? !(given < 0) : isTemporal(given, 'Duration');
+  if (typeof given !== 'string') return typeof given === 'bigint' || isTemporal(given, 'Duration');
+  return /^([-+.]?\d[\d. a-z]*|PT?\d.*|forever|Infinity)$/i.test(given.trim());
 }
 
 /** Also true for an object that may stand for a deadline: a signal, a promise, a date, or the duration of a library. */
 function isMeantAsOptions(given: unknown): given is { wait?: Duration } {
-  if (typeof given !== 'object' || given === null || given instanceof Event) return false;
+  if (typeof given !== 'object' || given === null) return false;
   return (
     isOptionsObject(given, known) ||
-    Symbol.toStringTag in given ||
+    /^(Temporal\.\w+|AbortSignal|AbortController|Promise)$/.test(
+      Object(given)[Symbol.toStringTag],
+    ) ||
     typeof given.valueOf() === 'number'
   );
 }

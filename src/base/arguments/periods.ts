@@ -7,6 +7,7 @@ import { defaults } from './defaults.js';
 const longestLabel = 200;
 
 const day = 86_400_000;
+const yearRetainMs = 367 * day;
 
 /** The parts of a date. A colon is no separator, since it usually sets an id apart. */
 const year = '(?<![0-9])20[0-9]{2}';
@@ -42,7 +43,7 @@ const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
       `(?<![a-z])FY(${dash})?${year}(?![0-9])`,
       `^\\D*(\\d\\d?\\D+)?(?<![a-z])Y?${year}(H[12])?([^a-z\\d]\\D*(\\d\\d?\\D*)?)?$`,
     ),
-    367 * day,
+    yearRetainMs,
   ],
 ];
 
@@ -58,29 +59,31 @@ function retainFor(label: string): number {
  * The default of `retain`, in milliseconds. It outlasts a period that is named by the calendar, even with other words
  * before or after the date.
  *
- * @throws RangeError if the store cannot remember such a period until it is over.
+ * @throws RangeError if the store cannot remember a week, a month or a quarter until it is over.
  */
 export function defaultRetain(period: string, maxTtl = Infinity): number {
   const retain = retainFor(period);
-  if (retain <= maxTtl || retain === defaults.retain) return Math.min(retain, maxTtl);
+  // The pattern for a year also takes a day whose month is a word, such as `10 Jan 2027`.
+  const isCertain = retain !== defaults.retain && retain !== yearRetainMs;
+  if (retain <= maxTtl || !isCertain) return Math.min(retain, maxTtl);
   throw new RangeError(
     `The period ${shown(period)} could run twice, since this store remembers it for at most ${Math.round(maxTtl / day)} days: use another store, or set a shorter retain if the job only starts early in the period`,
   );
 }
 
 /**
- * A year at the start of a number, or at the end of a date such as 24112026. Mocked clocks begin around 1970. A number
- * such as 20828 counts the days since then: it would pass today, and be refused from day 21000 on.
+ * A year at the start of a number such as 2026, 202611 or 20261124050000123, or at the end of a date such as 24112026.
+ * Mocked clocks begin around 1970. Numbers of other lengths are counters: the days since 1970, such as 20828, would be
+ * accepted today, and refused from day 21000 on.
  */
-const anyYear = /(?<!\d)(?!20[7-9]\d\d(?!\d))(\d{4}(?=\d{4}(?!\d)))?(1969|1970|20\d\d)/;
+const anyYear = /(?<!\d)(\d{4}(?=\d{4}(?!\d)))?(1969|1970|20\d\d)((\d\d){0,5}|\d{13})(?!\d)/;
 
-/*
- * The rule about the year refuses a mistake in any spelling. So the patterns below are only for those that it misses:
- * the caller has set `retain`, or the mistake stands beside a year. They leave out text that could also be an id:
- * `123456d` is a hash of git, and `fix-undefined-id` a branch.
+/**
+ * The usual spellings of a schedule, which are refused even with `retain`. Without it, the rule about the year refuses
+ * all spellings. These patterns leave out text that could also be an id: `123456d` is a hash of git.
  */
 const schedules = [
-  /^@?(hourly|daily|nightly|weekly|monthly|quarterly|yearly)$/i,
+  /^@?(hourly|daily|nightly|midnight|weekly|monthly|quarterly|yearly|annually)$|^@every\s/i,
   /^([1-9]\d?[dwy]|[1-9]\d{0,2}(ms|[smh])|[1-9]\d{0,3}00m?s)$/,
   // A cron pattern: five to seven fields, of which the first two have no letters.
   /^(?=.*\*)([\d*?,/-]+\s+){2}([\w*?,/#-]+\s+){2,4}[\w*?,/#-]+$/,
@@ -88,13 +91,15 @@ const schedules = [
 
 /** A command, a variable or a format that no shell, template or `date` has replaced. */
 const unexpanded = [
-  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}/,
+  /\$\(.+\)|\$\{.+\}|\{\{.+\}\}|`date\b.*`/,
   // After other text, a single word may be data, as in `invoice-17:$USD`. Beside a date or a timestamp, so may `$BTC_USD`.
   /^\$[A-Z_]{2,20}$|^(?!.*(20\d\d|\d{6}))(.*[-_:/. ])?\$[A-Z]+(_[A-Z]+)+$/,
+  /(^|[-_:/. ])\$(date|time|datetime|timestamp|now|period|hour|day|today|yesterday|week|month|year)([-_:/. ]\D{1,20})?$/i,
+  /%(date|time)%/i,
   /(^|[-+ ])(\\?%[A-Za-z][-_:/. T]?)+$/,
 ];
 
-/** What JavaScript makes of a value that is missing, or is not a string. */
+/** What JavaScript makes of a value that is missing, or is not a string. `fix-undefined-id` is a branch. */
 const missingValues = [
   /\[object \w+\]|Invalid [Dd]ate/,
   /^([A-Za-z]+[-_:/. ])?(\d+[-_:/. T])*(undefined|NaN)([-_:/. T](\d+|undefined|NaN))*$/,
@@ -123,5 +128,5 @@ export function periodMistake(
   const matches = (form: RegExp) => label.length <= longestLabel && form.test(label);
   const reason = mistakes.find(([forms]) => forms.some(matches))?.[1];
   if (reason || hasRetain || anyYear.test(label)) return reason;
-  return `has no year. If the job recurs, pass the time of this run, such as 2026-11-24T05, and not its interval. If this is an id, set ${option} to how long it must be remembered, such as 7d`;
+  return `has no four-digit year. If the job recurs, pass the time of this run, such as 2026-11-24T05, and not its interval. If this is an id, set ${option} to how long it must be remembered, such as 7d`;
 }

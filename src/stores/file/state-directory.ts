@@ -133,8 +133,11 @@ export async function swap(path: string, state: State, next: State): Promise<boo
  * `--allow-fs-write=DIRECTORY` covers the files in a directory only if that exists when the process starts.
  */
 export function explainDenial(error: unknown, directory: string): unknown {
-  if (Object(error).code !== 'ERR_ACCESS_DENIED') return error;
-  const inside = join(directory, '*');
-  const message = `Node.js denies access to the files in ${directory}: start it with --allow-fs-read='${inside}' and --allow-fs-write='${inside}'. Without the *, these flags cover only a directory that exists at the start`;
+  const { code, resource = directory } = Object(error);
+  if (code !== 'ERR_ACCESS_DENIED') return error;
+  // The store may have tried to create a parent.
+  const denied = directory.startsWith(resource) ? resource : directory;
+  const inside = join(denied, '*');
+  const message = `Node.js denies access to the files in ${denied}: start it with --allow-fs-read='${inside}' and --allow-fs-write='${inside}'. Without the *, these flags cover only a directory that exists at the start`;
   return refusedSetUp('locks-fail', new Error(message, { cause: error }));
 }

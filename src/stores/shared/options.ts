@@ -6,6 +6,7 @@ import type { WithDurations } from '../../base/arguments/duration.js';
 import { checkLength } from '../../base/arguments/lengths.js';
 import { longestTimer } from '../../base/time/clock.js';
 
+/** The options of every store. */
 export interface StoreOptions {
   /** Time to live of a lease that specifies none, in milliseconds. Default: 30 000, or the store's limit. */
   ttl?: number | undefined;
@@ -18,6 +19,7 @@ export interface StoreOptions {
   owner?: string | boolean | undefined;
 }
 
+/** The options of a store whose keys have a prefix. */
 export interface KeyedStoreOptions extends StoreOptions {
   /** What every key of this store begins with; may be empty. Default: `dlock:`. */
   prefix?: string | undefined;

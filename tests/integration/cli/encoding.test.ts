@@ -24,7 +24,7 @@ describe('64 for text that is not UTF-8, and the command is not run', {
   for (const [what, script, named] of [
     ['the name of the lock', `"$@" ${latin1} -- echo`, /: argument 1 is not UTF-8/],
     ['the name for --break', `"$@" --break ${latin1}`, /: argument 2 is not UTF-8/],
-    ['an option', `"$@" --once ${latin1} job -- echo`, /: argument 2 is not UTF-8/],
+    ['an option', `"$@" --once 2026-${latin1} job -- echo`, /: argument 2 is not UTF-8/],
     ['an argument of the command', `"$@" job -- echo a ${latin1}`, /: argument 5 is not UTF-8/],
     ['a lone surrogate', `"$@" job -- echo "$(printf '\\355\\240\\200')"`, /: argument 4 is/],
     ['a variable', `SECRET=${latin1} "$@" job -- echo`, /: the variable SECRET is not UTF-8/],

@@ -171,7 +171,7 @@ describe('on call', { concurrency: 3 }, () => {
           store.extend(period, token, 300_000, 1, { label: 'dead', since: Date.now() }),
         );
         await delay(2_100); // the next holder must be younger, also by a clock that counts whole seconds
-        await using run = await hungRun(store, 'daily', 'tuesday');
+        await using run = await hungRun(store, 'daily', '2026-11-24');
         const forced = await dlock(['--break', '--force', 'daily', '--once', '2026-11-23'], how());
         assert.equal(forced.exitCode, 0, `${forced.stderr}`);
         const { periods } = await statusOf(['daily', '--once', '2026-11-23'], how());
@@ -260,10 +260,13 @@ describe('on call', { concurrency: 3 }, () => {
 
       test('--break --once spares the run of another period', async () => {
         await once(store, 'hourly', '2026-11-24T05', () => {});
-        await using run = await hungRun(store, 'hourly', '06');
+        await using run = await hungRun(store, 'hourly', '2026-11-24T06');
         const spared = await dlock(['--break', 'hourly', '--once', '2026-11-24T05'], how());
         assert.equal(spared.exitCode, 75);
-        assert.match(`${spared.stderr}`, /"hourly" is held, but not by a run of the period "05"/);
+        assert.match(
+          `${spared.stderr}`,
+          /"hourly" is held, but not by a run of the period "2026-11-24T05"/,
+        );
         await run.lease.extend();
       });
     });

@@ -47,7 +47,7 @@ import { openStore } from 'dlock-js/open';
 import { schedule } from 'dlock-js/schedule';
 const runImport = async (signal: AbortSignal, time?: Date) => console.log('at work', time?.toISOString());
 const [runScheduler, importCatalogue, transfer] = [runImport, runImport, runImport];
-const [from, to, period] = [1, 2, '${Date.now()}'];
+const [from, to, period] = [1, 2, '${new Date().toISOString()}'];
 const shutdown = new AbortController();
 `;
 const opened = 'await using store = await openStore(process.env.DLOCK_STORE);';

@@ -156,7 +156,9 @@ describe('random arguments', () => {
   });
 
   test('periods', () =>
-    checkArgument(texts, (period) => [(store) => once(store, 'a', period, () => {})]));
+    checkArgument(texts, (period) => [
+      (store) => once(store, 'a', period, () => {}, { retain: '1d' }),
+    ]));
 
   test('bodies', () =>
     checkArgument({ valid: fc.func(fc.nat()), invalid: anything }, (body) => [

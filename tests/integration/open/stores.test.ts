@@ -11,6 +11,7 @@ import type { ManagedStore } from '../../../src/open/managed-store.js';
 import { serverOf } from '../../../src/stores/shared/server-access.js';
 import type { OwnPool } from '../../../src/stores/shared/sql/connections.js';
 import { eventually } from '../../../src/testing/fixture.js';
+import { statusOf } from '../../support/command.js';
 import { openDatabase } from '../../support/mysql.js';
 import { type Link, startProxy } from '../../support/proxy/proxy.js';
 import { startPgBouncer } from '../../support/servers/pgbouncer.js';
@@ -93,6 +94,17 @@ for (const [state, change] of [
       running.stdin.end();
     });
     assert.equal((await running).stderr, '');
+  });
+}
+
+for (const [name, url] of Object.entries(urls)) {
+  test(`${name}: a call of once with the default of retain renews the marker of its period`, async () => {
+    await using store = await openStore(url);
+    const month = (retain?: string) => once(store, 'invoices', '2026-11-01', () => {}, { retain });
+    assert.ok((await month('1h')).ran);
+    assert.deepEqual(await month(), { ran: false, reason: 'done' });
+    const { periods } = await statusOf(['invoices', '--once', '2026-11-01'], { store: url });
+    assert.ok(periods[0].expiresIn > 25 * 3_600_000, inspect(periods));
   });
 }
 

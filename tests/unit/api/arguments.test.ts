@@ -9,7 +9,10 @@ import { lead } from '../../../src/api/lead.js';
 import { locked } from '../../../src/api/locked.js';
 import { once } from '../../../src/api/once.js';
 import { lockNamed, partsOf, periodLock } from '../../../src/base/arguments/names.js';
+import { subscribe } from '../../../src/base/events.js';
 import type { Lease } from '../../../src/lease/lease.js';
+import { openStore } from '../../../src/open/index.js';
+import { schema } from '../../../src/stores/dynamodb/index.js';
 import { ScriptedStore } from '../../support/scripted-store.js';
 
 let store: ScriptedStore;
@@ -123,6 +126,20 @@ describe('an object in the place of the options', () => {
     }
     await using _ = await acquire(store, 'import', runInNewContext('({})'));
   });
+});
+
+test('a function that takes no options refuses them', async () => {
+  await using opened = await openStore('memory:');
+  await using lease = await acquire(opened, 'import');
+  const refusal = /^TypeError: Unknown option "\w+" of .*: it takes none$/;
+  // @ts-expect-error
+  assert.throws(() => lease.handOver({ ttl: '1h' }), refusal);
+  // @ts-expect-error
+  assert.throws(() => subscribe('renewed', () => {}, { signal: lease.signal }), refusal);
+  // @ts-expect-error
+  await assert.rejects(opened.close({ wait: '25s' }), refusal);
+  assert.throws(() => schema({ table: 'locks' } as never), /^TypeError: The table .* be a name/);
+  assert.ok(lease.held);
 });
 
 test('adopt rejects a ttl that acquire would reject', async () => {

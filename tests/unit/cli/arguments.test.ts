@@ -94,7 +94,7 @@ test('1M is a minute in every option, with a warning', () => {
 test('a period is refused if it is a schedule, or was not expanded', () => {
   for (const period of ['1h', '0 * * * *', '$(date -u +%FT%H)'])
     assert.throws(() => read('--once', period), /the period ".*" of --once .*: /);
-  assert.throws(() => read('--once', 'v1.2.3'), /has no year.* set --retain /);
+  assert.throws(() => read('--once', 'v1.2.3'), /has no four-digit year.* set --retain /);
   assert.equal(read('--once', 'v1.2.3', '--retain', '1y').period, 'v1.2.3');
   assert.equal(read('--once', '2026-12').period, '2026-12');
 });

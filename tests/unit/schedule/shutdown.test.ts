@@ -56,6 +56,14 @@ for (const [title, grace] of Object.entries({
   });
 }
 
+test('stop aborts the body at once if its deadline has passed', async () => {
+  const job = server(working(hour));
+  await until(1_000);
+  void job.stop(-200);
+  await until(minute);
+  assert.equal(runs[0]?.end, 1_000);
+});
+
 test('a body that returns early at the signal which stops its job is not done', async () => {
   const shutdown = new AbortController();
   const { signal } = shutdown;

@@ -107,10 +107,14 @@ async function testMongodb(): Promise<void> {
         await using _watch = await store.watch('import', () => (wakes += 1));
         await shared.release();
         await eventually('the change stream reports the release', () => wakes > 0);
-        const run = await once(store, 'report', JSON.stringify(settings), (_lease, run) =>
-          client.withSession((session) =>
-            session.withTransaction(() => run.recordIn(store.transactionOf(session))),
-          ),
+        const run = await once(
+          store,
+          'report',
+          `2026-11-24 ${JSON.stringify(settings)}`,
+          (_lease, run) =>
+            client.withSession((session) =>
+              session.withTransaction(() => run.recordIn(store.transactionOf(session))),
+            ),
         );
         assert.equal(run.ran, true);
       }
@@ -355,7 +359,7 @@ async function testMongodb(): Promise<void> {
     test('a collation that merges two names fails the later one', async () => {
       const collation = { locale: 'en', strength: 2, numericOrdering: true };
       const merging = new MongoStore(await client.db().createCollection('merging', { collation }));
-      const handle = (id: string) => once(merging, 'event', id, () => {});
+      const handle = (id: string) => once(merging, 'event', id, () => {}, { retain: '1d' });
       assert.equal((await handle('evt_aB7')).ran, true);
       for (const id of ['evt_Ab7', 'evt_aB07'])
         await assert.rejects(handle(id), {

@@ -29,11 +29,11 @@ test('even with retain, an interval in place of a period is a mistake, unless a 
 
 test('without retain, a label needs a year, whatever it looks like', () => {
   const intervals = ['1440m', '1.5h', '1h30m', '1 h', '5 minutes', 'every monday', 'PT1H', 'P1D'];
-  const unexpanded = ['report-$today', '%DATE%', '`date`', 'YYYY-MM-DD', 'null', '11-24', '05:00'];
-  // The days, hours and seconds since 1970.
-  const counts = ['20828', '21000', '499872', '1799542000'];
+  const unexpanded = ['YYYY-MM-DD', 'null', '11-24', '05:00'];
+  // The days, hours, quarter-hours and seconds since 1970.
+  const counts = ['20828', '21000', '499872', '2000001', '1799542000'];
   for (const period of [...intervals, ...unexpanded, ...counts]) {
-    assert.match(`${periodMistake(period, false)}`, /has no year/, period);
+    assert.match(`${periodMistake(period, false)}`, /has no four-digit year/, period);
     assert.equal(periodMistake(period, true), undefined, period);
   }
   assert.match(`${periodMistake('2000ms', false)}`, /a schedule/);
@@ -43,7 +43,14 @@ test('a format with a year is accepted on every day, also under a mocked clock',
   const mocked = fc.constantFrom('1969-12-31', '1970-01-01');
   return checkCases(fc.oneof(times, mocked), {}, (time) => {
     const [y, m, d] = time.split(/[-T]/);
-    const labels = [time, `${y}${m}${d}`, `${d}${m}${y}`, `${d}.${m}.${y}`, `shop7:${y}-${m}`];
+    const labels = [
+      time,
+      time.replace(/\D/g, ''),
+      `${y}${m}${d}`,
+      `${d}${m}${y}`,
+      `${d}.${m}.${y}`,
+      `shop7:${y}-${m}`,
+    ];
     for (const label of labels) assert.equal(periodMistake(label, false), undefined, label);
     return 'accepted';
   });
@@ -55,6 +62,12 @@ test('the remains of a failed substitution are a mistake', () => {
     // biome-ignore lint/suspicious/noTemplateCurlyInString: no shell has expanded it.
     'run-${HOUR}',
     '$HOUR',
+    'report-$today',
+    'backup-$TIMESTAMP',
+    '$DATE-backup',
+    '2026-11-24-$hour',
+    '%DATE%',
+    '`date`',
     'job:$CI_PIPELINE_ID',
     's3-backup-$BUILD_ID',
     'tenant123:$RUN_DATE',
@@ -183,8 +196,9 @@ test('the default of retain outlasts the unit of the calendar that a period name
 });
 
 test('a period that the store cannot remember until it is over is refused, in any spelling', () => {
-  for (const period of ['2026-11', '2026-12\n', '2026q4', 'Q4-2026', 'invoice-2026-11', '2026'])
+  for (const period of ['2026-11', '2026-12\n', '2026q4', 'Q4-2026', 'invoice-2026-11'])
     assert.throws(() => defaultRetain(period, 30 * day), /^RangeError: .*30 days: .*retain/);
+  assert.equal(defaultRetain('Fri Jan 01 2027', 30 * day), 30 * day);
   assert.equal(defaultRetain('2026-W48', 30 * day), 8 * day);
   assert.equal(defaultRetain('2026-11-24T05', hour), hour);
 });

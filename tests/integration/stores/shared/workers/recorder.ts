@@ -30,7 +30,7 @@ async function finish(period: number): Promise<boolean> {
   const outcome = await once(
     store,
     job,
-    String(period),
+    `2026-11-24T05 run ${period}`,
     async (_lease, run) => {
       reach('the body begins');
       await transaction(async ({ query, write }, onCommit) => {
