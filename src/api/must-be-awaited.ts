@@ -8,5 +8,5 @@ export function mustBeAwaited<T extends AsyncDisposable | null>(
   acquire: () => Promise<T>,
 ): Promise<T> {
   // The store may be invalid, which only the promise reports.
-  return refuseUsing(acquire(), (release) => Session.of(Object(store)).background.add(release));
+  return refuseUsing(acquire(), (release) => Session.of(Object(store)).finishBeforeClose(release));
 }

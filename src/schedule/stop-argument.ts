@@ -25,7 +25,7 @@ export function readGraceMs(name: string, given: unknown): number | undefined {
 /** Also true for an invalid time, such as `'25'` or `'PT25S'`, so that the caller is told what to write. */
 function isMeantAsTime(given: unknown): given is Duration {
   if (typeof given !== 'string') return typeof given === 'bigint' || isTemporal(given, 'Duration');
-  return /^([-+.]?\d[\d. a-z]*|PT?\d.*|forever|Infinity)$/i.test(given.trim());
+  return /^([-+.]?\d[\w.,: ]*|PT?\d.*|forever|Infinity)$/i.test(given.trim());
 }
 
 /** Also true for an object that may stand for a deadline: a signal, a promise, a date, or the duration of a library. */

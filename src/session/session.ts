@@ -63,6 +63,11 @@ export class Session {
     sessions.set(store, this);
   }
 
+  /** Makes `settled` wait for work that no caller awaits, and also the `close` of this store or of its members. */
+  finishBeforeClose(work: Promise<unknown>): void {
+    this.background.add(work.finally(this.internals.delayClose?.()));
+  }
+
   get internals(): StoreInternals {
     return internalsOf(this.store);
   }

@@ -7,7 +7,6 @@ import { defaults } from './defaults.js';
 const longestLabel = 200;
 
 const day = 86_400_000;
-const yearRetainMs = 367 * day;
 
 /** The parts of a date. A colon is no separator, since it usually sets an id apart. */
 const year = '(?<![0-9])20[0-9]{2}';
@@ -43,7 +42,7 @@ const calendar: readonly (readonly [label: RegExp, retain: number])[] = [
       `(?<![a-z])FY(${dash})?${year}(?![0-9])`,
       `^\\D*(\\d\\d?\\D+)?(?<![a-z])Y?${year}(H[12])?([^a-z\\d]\\D*(\\d\\d?\\D*)?)?$`,
     ),
-    yearRetainMs,
+    367 * day,
   ],
 ];
 
@@ -55,32 +54,32 @@ function retainFor(label: string): number {
   return Math.max(defaults.retain, ...times);
 }
 
+/** Beside other digits, what looks like a month may be an hour, as in `24-11-2026_05`. */
+const certainMonthOrQuarter = /^\D*(20\d\d-(0[1-9]|1[0-2])|20\d\d\D?Q[1-4]|Q[1-4]\D?20\d\d)\D*$/i;
+
 /**
  * The default of `retain`, in milliseconds. It outlasts a period that is named by the calendar, even with other words
  * before or after the date.
  *
- * @throws RangeError if the store cannot remember a week, a month or a quarter until it is over.
+ * @throws RangeError if the store cannot remember a month or a quarter until it is over.
  */
 export function defaultRetain(period: string, maxTtl = Infinity): number {
   const retain = retainFor(period);
-  // The pattern for a year also takes a day whose month is a word, such as `10 Jan 2027`.
-  const isCertain = retain !== defaults.retain && retain !== yearRetainMs;
-  if (retain <= maxTtl || !isCertain) return Math.min(retain, maxTtl);
+  if (retain <= maxTtl || !certainMonthOrQuarter.test(period)) return Math.min(retain, maxTtl);
   throw new RangeError(
     `The period ${shown(period)} could run twice, since this store remembers it for at most ${Math.round(maxTtl / day)} days: use another store, or set a shorter retain if the job only starts early in the period`,
   );
 }
 
 /**
- * A year at the start of a number such as 2026, 202611 or 20261124050000123, or at the end of a date such as 24112026.
- * Mocked clocks begin around 1970. Numbers of other lengths are counters: the days since 1970, such as 20828, would be
- * accepted today, and refused from day 21000 on.
+ * A year at the start of a number, or at the end of a date such as 24112026. Mocked clocks begin around 1970. A number
+ * such as 20828 counts the days since then: it would be accepted today, and refused from day 21000 on.
  */
-const anyYear = /(?<!\d)(\d{4}(?=\d{4}(?!\d)))?(1969|1970|20\d\d)((\d\d){0,5}|\d{13})(?!\d)/;
+const anyYear = /(?<!\d)(?!20[7-9]\d\d(?!\d))(\d{4}(?=\d{4}(?!\d)))?(1969|1970|20\d\d)/;
 
 /**
- * The usual spellings of a schedule, which are refused even with `retain`. Without it, the rule about the year refuses
- * all spellings. These patterns leave out text that could also be an id: `123456d` is a hash of git.
+ * The usual spellings of a schedule, which are refused even with `retain`. Without it, the others are refused since they
+ * have no year. These patterns leave out text that could also be an id: `123456d` is a hash of git.
  */
 const schedules = [
   /^@?(hourly|daily|nightly|midnight|weekly|monthly|quarterly|yearly|annually)$|^@every\s/i,

@@ -138,6 +138,6 @@ export function explainDenial(error: unknown, directory: string): unknown {
   // The store may have tried to create a parent.
   const denied = directory.startsWith(resource) ? resource : directory;
   const inside = join(denied, '*');
-  const message = `Node.js denies access to the files in ${denied}: start it with --allow-fs-read='${inside}' and --allow-fs-write='${inside}'. Without the *, these flags cover only a directory that exists at the start`;
+  const message = `Node.js denies access to the files in ${denied}: start it with --allow-fs-read='${inside}' and --allow-fs-write='${inside}'. Without the *, these flags cover only a directory that exists at the start, so you can also create it first`;
   return refusedSetUp('locks-fail', new Error(message, { cause: error }));
 }

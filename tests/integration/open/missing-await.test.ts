@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { acquire, acquireAll, type LockStore, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
+import { QuorumStore } from 'dlock-js/quorum';
 import { sharedPostgres } from '../../support/servers/postgres.js';
 import { sharedRedis } from '../../support/servers.js';
 
@@ -23,17 +24,27 @@ const mistakes: Record<string, (store: LockStore, name: string) => Promise<void>
     }, /an await is missing/),
 };
 
-for (const [server, start] of Object.entries({ Redis: sharedRedis, PostgreSQL: sharedPostgres })) {
+const stores = {
+  Redis: async () => openStore(await sharedRedis()),
+  PostgreSQL: async () => openStore(await sharedPostgres()),
+  'a quorum of both': async () =>
+    new QuorumStore([
+      await openStore(await sharedRedis()),
+      await openStore(await sharedPostgres()),
+    ]),
+};
+
+for (const [kind, open] of Object.entries(stores)) {
   for (const [where, mistake] of Object.entries(mistakes)) {
-    test(`on ${server}, a missing await ${where} leaves no lock taken`, async () => {
-      const [url, name] = [await start(), randomUUID()];
+    test(`on ${kind}, a missing await ${where} leaves no lock taken`, async () => {
+      const name = randomUUID();
       {
-        await using store = await openStore(url);
+        await using store = await open();
         // With an open connection, the attempt leaves before the store is closed.
         await (await acquire(store, name)).release();
         await mistake(store, name);
       }
-      await using other = await openStore(url);
+      await using other = await open();
       await using lease = await tryAcquire(other, name);
       assert.ok(lease);
     });

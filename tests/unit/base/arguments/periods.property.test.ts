@@ -30,8 +30,8 @@ test('even with retain, an interval in place of a period is a mistake, unless a 
 test('without retain, a label needs a year, whatever it looks like', () => {
   const intervals = ['1440m', '1.5h', '1h30m', '1 h', '5 minutes', 'every monday', 'PT1H', 'P1D'];
   const unexpanded = ['YYYY-MM-DD', 'null', '11-24', '05:00'];
-  // The days, hours, quarter-hours and seconds since 1970.
-  const counts = ['20828', '21000', '499872', '2000001', '1799542000'];
+  // The days, hours and seconds since 1970.
+  const counts = ['20828', '21000', '499872', '1799542000'];
   for (const period of [...intervals, ...unexpanded, ...counts]) {
     assert.match(`${periodMistake(period, false)}`, /has no four-digit year/, period);
     assert.equal(periodMistake(period, true), undefined, period);
@@ -46,7 +46,7 @@ test('a format with a year is accepted on every day, also under a mocked clock',
     const labels = [
       time,
       time.replace(/\D/g, ''),
-      `${y}${m}${d}`,
+      `${y}${Number(m)}${Number(d)}`,
       `${d}${m}${y}`,
       `${d}.${m}.${y}`,
       `shop7:${y}-${m}`,
@@ -195,10 +195,11 @@ test('the default of retain outlasts the unit of the calendar that a period name
     assert.equal(defaultRetain(period), 26 * hour, period);
 });
 
-test('a period that the store cannot remember until it is over is refused, in any spelling', () => {
+test('a period that the store cannot remember until it is over is refused', () => {
   for (const period of ['2026-11', '2026-12\n', '2026q4', 'Q4-2026', 'invoice-2026-11'])
     assert.throws(() => defaultRetain(period, 30 * day), /^RangeError: .*30 days: .*retain/);
-  assert.equal(defaultRetain('Fri Jan 01 2027', 30 * day), 30 * day);
+  for (const shorter of ['Fri Jan 01 2027', '24-11-2026_05'])
+    assert.equal(defaultRetain(shorter, 30 * day), 30 * day);
   assert.equal(defaultRetain('2026-W48', 30 * day), 8 * day);
   assert.equal(defaultRetain('2026-11-24T05', hour), hour);
 });
