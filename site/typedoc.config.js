@@ -43,7 +43,6 @@ export default {
     'RedisSubscriberClient',
     'IoredisSubscriberClient',
     'MemcacheConnection',
-    'Corkable',
     'QueryOptions',
     'Printable',
     'PostgresJsListening',
