@@ -2,7 +2,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { acquire, acquireAll, adopt, tryAcquire, tryAcquireAll } from '../../../src/index.js';
+import {
+  acquire,
+  acquireAll,
+  adopt,
+  type Lease,
+  type Leases,
+  tryAcquire,
+  tryAcquireAll,
+} from '../../../src/index.js';
 import { openStore } from '../../../src/open/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { EtcdStore } from '../../../src/stores/etcd/index.js';
@@ -87,7 +95,9 @@ for (const [name, take] of Object.entries({
   acquireAll: () => acquireAll(store, ['a', 'b']),
 })) {
   test(`without an await before ${name}, the block does not run, and the lock becomes free`, async () => {
-    await assert.rejects(declare(take()), missingAwait);
+    const taking: Promise<Lease | Leases | null> = take();
+    await assert.rejects(declare(taking), missingAwait);
+    assert.ok(await taking, 'the lock was granted');
     await eventually('the lock is free', isFree);
   });
 }
@@ -96,7 +106,10 @@ test('the same holds for adopt and openStore, and a failure of the call is no un
   const ticket = (await acquire(store, 'a')).handOver();
   await assert.rejects(declare(adopt(store, ticket)), missingAwait);
   await eventually('the lock is free', isFree);
-  await assert.rejects(declare(openStore('memory:')), missingAwait);
+  const opening = openStore('memory:');
+  await assert.rejects(declare(opening), missingAwait);
+  await setImmediate();
+  await assert.rejects(tryAcquire(await opening, 'a'), /closed/);
   await assert.rejects(declare(openStore('')), missingAwait);
   await setImmediate();
 });
