@@ -57,7 +57,8 @@ const recheckAfter = 50;
 
 interface Entry extends Linked<Entry> {
   readonly caller: Caller;
-  send(): void;
+  /** @param isPiggybacked whether the request takes no room, since it shares the batch of another. */
+  send(isPiggybacked?: boolean): void;
   reject(error: NotSent): void;
 }
 
@@ -108,7 +109,8 @@ export class Admission {
     this.#recheckSoon();
     const context = new Context('dlock.Admission');
     return new Promise((resolve, reject) => {
-      const sendLater = () => resolve(context.runInAsyncScope(() => this.#send(send)));
+      const sendLater = (isPiggybacked = false) =>
+        resolve(context.runInAsyncScope(isPiggybacked ? send : () => this.#send(send)));
       line.push({ caller, send: sendLater, reject });
     });
   }
@@ -116,11 +118,12 @@ export class Admission {
   /**
    * How many attempts may be sent together. They must not wait in line, where their time limits would run, and they
    * leave room for one attempt on another lock, in case they all hang. If a store names no limit, nothing is known of
-   * its client, which may queue them.
+   * its client, which may queue them. A batch is one request, so it needs only the room for one.
    *
    * @param most how many attempts may then be in flight, including those of other callers.
    */
   spare(most: number): number {
+    if (this.#batchSize > 1) return this.#hasRoom ? most - this.#inFlight.length : 0;
     const { maxAttemptsInFlight: limit = Infinity } = this.#store;
     return limit === Infinity ? 0 : Math.min(most, limit - 1) - this.#inFlight.length;
   }
@@ -128,6 +131,10 @@ export class Admission {
   /** When the store last answered a request that needed admission. */
   get answeredAt(): Moment {
     return this.#answeredAt;
+  }
+
+  get #batchSize(): number {
+    return internalsOf(this.#store).mostTogether?.batchSize ?? 1;
   }
 
   get #hasRoom(): boolean {
@@ -215,10 +222,28 @@ export class Admission {
     else if (line.first && waited > caller.timeout * shareOfTimeout) {
       entry.reject(this.#notSent(`within ${waited} ms`));
     } else {
-      if (kind === 'cleanUp') this.#mayPass = attemptsPerCleanUp;
       if (kind === 'attempt') this.#mayPass -= 1;
       entry.send();
+      if (kind === 'cleanUp') this.#mayPass = attemptsPerCleanUp * (1 + this.#piggybackCleanUps());
     }
+  }
+
+  /**
+   * A batch of attempts that fails, or whose callers have left, needs a release for each of them. One at a time, these
+   * would keep the locks orphaned for seconds. So the waiting releases join the one that has just been sent.
+   *
+   * @returns how many have joined.
+   */
+  #piggybackCleanUps(): number {
+    const line = this.#lines.cleanUp;
+    let joined = 0;
+    while (line.first && joined < this.#batchSize - 1) {
+      const entry = line.shift() as Entry;
+      joined += 1;
+      if (entry.caller.isWaiting()) entry.send(true);
+      else entry.reject(withdrawn);
+    }
+    return joined;
   }
 
   #notSent(when: string): NotSent {

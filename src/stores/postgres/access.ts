@@ -13,6 +13,7 @@ import {
   unpooledExecutor,
 } from '../shared/sql/connections.js';
 import { keepOutOfTransactions, uncommitted } from '../shared/sql/uncommitted.js';
+import type { Row } from './answers.js';
 import { endEachTransaction, hasCommitted, staysOpen } from './borrow.js';
 import type {
   PGliteClient,
@@ -24,8 +25,8 @@ import type {
 } from './clients.js';
 import { isReadOnly } from './errors.js';
 import { listenerOfPGlite, listenerOfPg, listenerOfPostgresJs } from './listen-adapters.js';
-import { type PgPool, type PoolOptions, throughPgPool } from './pg-pool.js';
-import { throughPostgresJs } from './postgres-js.js';
+import { isPlainPool, type PgPool, type PoolOptions, throughPgPool } from './pg-pool.js';
+import { isPlainSql, throughPostgresJs } from './postgres-js.js';
 import { type PgSender, preparing } from './prepared.js';
 import type { OpenListener } from './session.js';
 import { confirmCommit, joinsTransaction, type PgResult } from './transactions.js';
@@ -35,6 +36,12 @@ export interface PostgresAccess extends Access<PostgresQuery> {
   readonly openListener: OpenListener | undefined;
   /** False for a query function: it may choose the database by the async context of its caller. */
   readonly usesOneDatabase: boolean;
+  /**
+   * Whether the requests of several callers may share a statement. Code that the application has put in front of its
+   * client may choose a tenant's database by each caller's async context. A batch would then take a lock in the wrong
+   * database, and so give it two holders. Absent for the clients that never get batches.
+   */
+  readonly mayBatch?: (() => boolean) | undefined;
   /** Whether the client has ever been connected. Absent, or returns undefined, if the client does not tell. */
   isConnected?(): boolean | undefined;
   /** Absent if the application does not use the client, or the user has set `allowTransaction`. */
@@ -44,8 +51,8 @@ export interface PostgresAccess extends Access<PostgresQuery> {
 interface CommitGuard {
   /** Rejects if the next statement would join a transaction. Only a query function needs a request for that. */
   readonly beforeGrant?: () => Promise<void>;
-  /** Rejects unless the statement with this result is committed. */
-  confirm(result: unknown): Promise<void>;
+  /** Rejects unless the statement with this result is committed. `grant` is a row of the result. */
+  confirm(result: unknown, grant: Row): Promise<void>;
 }
 
 interface AccessOptions extends Partial<PoolOptions> {
@@ -64,18 +71,20 @@ export function accessTo(
   return Object.assign(
     access,
     listener && { openListener: listenerOfPg(listener) },
+    // A batch locks rows that it does not change, and a transaction would keep them locked.
+    allowTransaction && { mayBatch: undefined },
     isGuarded && { commitGuard: commitGuardOf(client, access.query) },
   );
 }
 
 function commitGuardOf(client: object, query: PostgresQuery): CommitGuard {
   if (sqlLibraryOf(client))
-    return { confirm: (result) => confirmCommit(query, result, endEachTransaction) };
+    return { confirm: (result, grant) => confirmCommit(query, result, grant, endEachTransaction) };
   return {
     async beforeGrant() {
       if (await joinsTransaction(query)) throw uncommitted(keepOutOfTransactions);
     },
-    confirm: (result) => confirmCommit(query, result, keepOutOfTransactions),
+    confirm: (result, grant) => confirmCommit(query, result, grant, keepOutOfTransactions),
   };
 }
 
@@ -100,6 +109,7 @@ function accessOf(
     return Object.assign(accessToOwnPool(client, query), {
       openListener: undefined,
       usesOneDatabase: true,
+      mayBatch: () => true,
     });
   }
   const library = sqlLibraryOf(client);
@@ -126,6 +136,7 @@ const accesses = {
     return Object.assign(throughPgPool(pool, options), {
       openListener,
       usesOneDatabase: true,
+      mayBatch: () => isPlainPool(pool),
     });
   },
   postgres(sql: PostgresJsClient): PostgresAccess {
@@ -133,6 +144,7 @@ const accesses = {
       ...throughPostgresJs(sql),
       openListener: sql.listen && ((events) => listenerOfPostgresJs(sql, events)),
       usesOneDatabase: true,
+      mayBatch: () => isPlainSql(sql),
     };
   },
   pglite(client: PGliteClient): PostgresAccess {

@@ -1,6 +1,9 @@
 /** Reads the columns of an answer, in the form in which any client returns them. */
 import { parseBoolean, unexpected } from '../shared/replies.js';
 
+export type Row = Readonly<Record<string, unknown>>;
+export type Rows = readonly Row[];
+
 /** A client without a type parser for booleans returns the text of the server: `t` or `f`. */
 export function booleanColumn(value: unknown): boolean {
   return parseBoolean(value === 't' || value === 'f' ? value === 't' : value);

@@ -28,11 +28,19 @@ export function isAboutTable(error: unknown): boolean {
   );
 }
 
-/** Whether the server has answered with this error of pg, and keeps the connection. */
+/** Whether the server has answered with this error of pg or postgres.js, and keeps the connection. */
 export function isAnswer(error: unknown): boolean {
   // The severity is translated. These are the codes for a failed connection, and for a session that the server ends.
   return 'severity' in Object(error) && !/^(08|57P|25P0[34])/.test(Object(error).code);
 }
+
+/**
+ * Whether the server has rolled a statement back for a reason that may lie in one of its rows, such as a constraint, a
+ * trigger or a lock timeout. A trigger may raise any code, so this lists the codes that concern the session, the table
+ * or the server instead. 42501 is the exception in its class, since a row security policy raises it.
+ */
+export const mayConcernOneRow = (error: unknown) =>
+  isAnswer(error) && !/^(0A|25|28|3[DF]|42(?!501)|5[38])/.test(Object(error).code);
 
 /** The properties in which libraries keep the error of their driver. */
 const wrappings = ['meta', 'cause', 'driverError', 'driverAdapterError', 'parent'];

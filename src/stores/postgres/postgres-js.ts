@@ -1,4 +1,5 @@
 /** Sends statements through postgres.js, which by itself keeps its connections to the old primary after a failover. */
+import { types } from 'node:util';
 import { clock } from '../../base/time/clock.js';
 import type { Access } from '../shared/sql/connections.js';
 import type { PostgresJsClient, PostgresQuery } from './clients.js';
@@ -53,6 +54,18 @@ export function throughPostgresJs(client: PostgresJsClient): Access<PostgresQuer
         ? 'all connections of postgres.js are busy, or cannot be opened'
         : `if the server has vanished, the option \`${remedy}\` of postgres.js alone can end its connections`,
   };
+}
+
+/**
+ * Whether this is a pool of postgres.js itself, and not a Proxy, a copy, one connection or `Bun.sql`.
+ *
+ * `unsafe` is an own property, so only its number of parameters shows that it was replaced. A minifier keeps that
+ * number. Not handled: a replacement that also has one required parameter.
+ */
+export function isPlainSql(sql: PostgresJsClient): boolean {
+  if (typeof sql !== 'function' || types.isProxy(sql) || !('largeObject' in sql)) return false;
+  const { unsafe }: PostgresJsClient = sql;
+  return unsafe.length === 1 && !types.isProxy(unsafe);
 }
 
 /** Returns a row if the session is read-only, and has no transaction or other state that the application would miss. */

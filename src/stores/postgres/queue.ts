@@ -2,10 +2,10 @@
 import { clock } from '../../base/time/clock.js';
 import type { Attempt } from '../../store.js';
 import { sha256 } from '../shared/sha256.js';
-import { booleanColumn, numberOf, timeOf } from './answers.js';
+import { booleanColumn, numberOf, type Row, timeOf } from './answers.js';
 import type { Successor } from './relay.js';
 import { nobody } from './statements.js';
-import type { Row, Table } from './table.js';
+import type { Table } from './table.js';
 
 export interface AcquireRequest {
   /** The key of the lock. */
@@ -125,7 +125,8 @@ export class Queue {
     const { key, shownName, token, ttl, limit } = request;
     const most = Math.min(limit, Number.MAX_SAFE_INTEGER);
     const values = [idOf(token), `${ttl}`, `${most}`, `${keptFor}`, mailbox];
-    const ask = () => this.#table.run('acquireQueued', key, shownName, token, ...values);
+    const operation = limit > 1 && keptFor === 0 ? 'acquireShared' : 'acquireQueued';
+    const ask = () => this.#table.run(operation, key, shownName, token, ...values);
     // No row: another process created the row of the lock at the same moment, and the statement could not see it yet.
     return (await ask())[0] ?? (await ask())[0];
   }

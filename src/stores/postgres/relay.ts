@@ -12,7 +12,7 @@ export interface Successor {
   readonly ttl: number;
 }
 
-/** The two ways to release a lock. */
+/** The ways to release a lock. */
 export interface Handover {
   /** The only token that may take over the lock. Undefined: the first one that asks may. */
   readonly heir: string | undefined;
@@ -20,6 +20,11 @@ export interface Handover {
   pass(successor: Successor): Promise<number | undefined>;
   /** Releases the lock without a successor. Resolves to whether it was held. */
   release(): Promise<boolean>;
+  /**
+   * Removes a holder of a shared lock. This may overtake earlier releases, and so share their batch. If it resolves to
+   * false, `release` follows.
+   */
+  releaseShared?: (() => Promise<boolean>) | undefined;
 }
 
 /** A release in flight. */
@@ -88,8 +93,10 @@ export class Relay {
     // B's release might overtake A's, and the lock would be reserved for a token that has left.
     const previous = this.#pending.get(key);
     const release = async () => {
-      if (previous) await this.#waitFor(previous.settled());
-      return handover.release();
+      const wasShared = handover.releaseShared?.();
+      // Even if this one fails, it must end after the previous one: later requests wait only for the latest release.
+      if (previous) await Promise.allSettled([wasShared, this.#waitFor(previous.settled())]);
+      return (wasShared && (await wasShared)) || handover.release();
     };
     const pending = new PendingRelease({ ...handover, release }, this.#timeout);
     this.#pending.set(key, pending);
@@ -106,10 +113,10 @@ export class Relay {
     return pending && this.#waitFor(pending.join(successor));
   }
 
-  /** Resolves once no release is in flight that a request could overtake. */
-  async settled(key: string): Promise<void> {
+  /** Resolves once no release is in flight that a request could overtake. Undefined if there is none now. */
+  settled(key: string): Promise<void> | undefined {
     const pending = this.#pending.get(key);
-    if (pending) await this.#waitFor(pending.settled());
+    return pending && this.#waitFor(pending.settled());
   }
 
   async #waitFor<T>(release: Promise<T>): Promise<T> {

@@ -8,7 +8,8 @@ import { noTransaction, useTheTransaction } from '../shared/no-transaction.js';
 import { LockedRows } from '../shared/sql/locked-rows.js';
 import { columnOf, rowsOf } from '../shared/sql/rows.js';
 import type { PostgresAccess } from './access.js';
-import { booleanColumn } from './answers.js';
+import { booleanColumn, type Row, type Rows } from './answers.js';
+import { Batcher } from './batcher.js';
 import {
   invalidText,
   isRowLocked,
@@ -17,55 +18,13 @@ import {
   rolledBack,
   sqlStateOf,
 } from './errors.js';
-import { acquireQueued, readPlace, releaseQueued } from './queue-statements.js';
+import { type Operation, type OperationName, operations } from './operations.js';
 import { createTable, quotedTable } from './schema.js';
-import {
-  acquire,
-  extend,
-  findLocker,
-  noTimeZone,
-  notify,
-  pass,
-  relay,
-  release,
-  releaseShared,
-  roundsTimes,
-  sweep,
-  watch,
-} from './statements.js';
+import { type BatchTransport, sendBatch } from './send-batch.js';
+import { noTimeZone, pass, roundsTimes } from './statements.js';
 import { markTransaction } from './transactions.js';
 
-type Access = Pick<PostgresAccess, 'query' | 'commitGuard'>;
-
-export type Row = Readonly<Record<string, unknown>>;
-
-const statements = {
-  acquire,
-  acquireQueued,
-  readPlace,
-  extend,
-  relay,
-  release,
-  releaseShared,
-  releaseQueued,
-  watch,
-  notify,
-  sweep,
-  findLocker,
-};
-
-type Operation = keyof typeof statements;
-
-/** The operations that concern no single lock. All others take the key of a lock as their first value. */
-const keyless: readonly Operation[] = ['notify', 'sweep'];
-
-/** The operations that can begin or lengthen a lease, and whether their row says that they have. */
-const granting: Partial<Record<Operation, (row: Row, values: string[]) => boolean>> = {
-  acquire: (row, [_key, _name, token]) => row.token === token,
-  acquireQueued: (row) => booleanColumn(row.granted),
-  extend: (row) => booleanColumn(row.ours),
-  relay: () => true,
-};
+type Access = Pick<PostgresAccess, 'query' | 'commitGuard' | 'connections' | 'mayBatch'>;
 
 /** The texts by which a statement refuses the type of `ends`, with the cause and the remedy. */
 const typeFaults = [
@@ -92,13 +51,17 @@ const sendsPerPause = 50;
  */
 const rowWaitBeside = (waiting: number) => Math.max(25, Math.round(250 / Math.max(1, waiting)));
 
+/** How long a batch waits for a row that is being inserted. Meanwhile it keeps the rows of its other locks locked. */
+const batchRowWaitMs = 50;
+
 export class Table {
   readonly lockedRows: LockedRows;
   readonly #access: Access;
   readonly #name: string;
   /** The time limit for each operation, in milliseconds. */
   readonly #timeout: number;
-  readonly #texts = new Map<string, string>();
+  readonly #texts = new Map<Operation['single'], string>();
+  readonly #batchers = new Map<Operation, Batcher>();
   /** When a statement was last rolled back after it had been sent many times, by the monotonic clock. */
   #starvedAt = -Infinity;
 
@@ -117,23 +80,30 @@ export class Table {
       : this.lockedRows.obstacle;
   }
 
+  /** How many attempts need no connection of their own, since they are in a batch. */
+  get piggybackedAttempts(): number {
+    let count = 0;
+    for (const [{ isAttempt }, batcher] of this.#batchers)
+      if (isAttempt) count += batcher.piggybacked;
+    return count;
+  }
+
   /**
    * Sends an operation's statement, with `values` as $1, $2 and so on, followed by `lock_timeout`. Rejects if it has
    * granted or extended a lease in a transaction that is not committed.
+   *
+   * The request joins its batch synchronously. The core then sees that the next attempt needs no further connection.
    */
-  async run(operation: Operation, ...values: string[]): Promise<readonly Row[]> {
+  async run(name: OperationName, ...values: string[]): Promise<Rows> {
+    const operation: Operation = operations[name];
     const end = clock.monotonic() + this.#timeout;
-    const isGrant = granting[operation];
-    const guard = isGrant && this.#access.commitGuard;
-    if (guard?.beforeGrant) await guard.beforeGrant();
-    const result = await this.#retryIfRolledBack(this.#sender(operation, values), end);
-    const rows = rowsOf(result) as readonly Row[];
-    if (guard && rows[0] && isGrant(rows[0], values)) await guard.confirm(result);
-    return rows;
+    const beforeGrant = operation.isGrant && this.#access.commitGuard?.beforeGrant;
+    if (beforeGrant) await beforeGrant();
+    return this.#retryIfRolledBack(this.#sender(operation, values), end);
   }
 
   /** @param end when to give up, by the monotonic clock. */
-  async #retryIfRolledBack(send: () => Promise<unknown>, end: number): Promise<unknown> {
+  async #retryIfRolledBack(send: () => Promise<Rows>, end: number): Promise<Rows> {
     for (let sends = 1; ; sends++) {
       try {
         return await this.lockedRows.send(send);
@@ -178,15 +148,18 @@ export class Table {
    * Each statement that gives up on a row leaves an error in the server's log. If the row passes from one transaction
    * to the next, the statement must be sent, or it would never get the row.
    */
-  #sender(operation: Operation, values: string[]): () => Promise<unknown> {
-    const key = keyless.includes(operation) ? undefined : values[0];
+  #sender(operation: Operation, values: string[]): () => Promise<Rows> {
+    const key = operation.batch && values[0];
+    let batcher = this.#batcherFor(operation);
     let blocked: { readonly error: unknown; readonly locker: unknown } | undefined;
     return async () => {
       const locker = blocked && key && (await this.#lockerOf(key));
       if (locker && locker === blocked?.locker) throw blocked.error;
       try {
-        return await this.#send(operation, values);
+        return await (batcher?.add(values) ?? this.#sendAlone(operation, values));
       } catch (error) {
+        // A retry must wait for the row, which a batch would skip.
+        batcher = undefined;
         blocked = isRowLocked(error) ? { error, locker } : undefined;
         throw error;
       }
@@ -194,19 +167,58 @@ export class Table {
   }
 
   async #lockerOf(key: string): Promise<unknown> {
-    const [row] = rowsOf(await this.#send('findLocker', [key])) as readonly Row[];
+    const [row] = await this.#sendAlone(operations.findLocker, [key]);
     return row?.locker;
   }
 
-  #send(operation: Operation, values: string[]): Promise<unknown> {
-    const rowWait = Math.min(this.#timeout, rowWaitBeside(this.lockedRows.waiting));
-    return this.#access.query(this.#text(operation), [...values, `${rowWait}`]);
+  #batcherFor(operation: Operation): Batcher | undefined {
+    const { batch, isAttempt, idOf } = operation;
+    if (!batch || !this.#access.mayBatch?.()) return undefined;
+    return this.#batchers.getOrInsertComputed(operation, () => {
+      const transport: BatchTransport = {
+        sendAlone: (values) => this.#sendAlone(operation, values),
+        sendTogether: (requests) => this.#sendTogether(operation, batch, requests),
+        timeout: this.#timeout,
+      };
+      return new Batcher({
+        idOf: idOf ?? (([key = '']) => key),
+        send: (requests) => sendBatch(transport, requests),
+        // An attempt has already waited for its connection, in the core.
+        maxInFlight: () => (isAttempt ? Infinity : (this.#access.connections ?? Infinity)),
+      });
+    });
   }
 
-  #text(operation: Operation): string {
-    const text = this.#texts.get(operation) ?? statements[operation](this.#name);
-    this.#texts.set(operation, text);
-    return text;
+  #sendAlone({ single, isGrant }: Operation, values: string[]): Promise<Rows> {
+    const rowWait = Math.min(this.#timeout, rowWaitBeside(this.lockedRows.waiting));
+    return this.#query(single, [...values, `${rowWait}`], (row) => isGrant?.(row, values));
+  }
+
+  #sendTogether(
+    { isGrant }: Operation,
+    statement: Operation['single'],
+    requests: string[][],
+  ): Promise<Rows> {
+    const values = [JSON.stringify(requests), `${Math.min(this.#timeout, batchRowWaitMs)}`];
+    return this.#query(
+      statement,
+      values,
+      (row) => booleanColumn(row.found) && isGrant?.(row, requests[Number(row.position)] ?? []),
+    );
+  }
+
+  async #query(
+    statement: Operation['single'],
+    values: string[],
+    isGrant: (row: Row) => boolean | undefined,
+  ): Promise<Rows> {
+    const { query, commitGuard } = this.#access;
+    const text = this.#texts.getOrInsertComputed(statement, () => statement(this.#name));
+    const result = await query(text, values);
+    const rows = rowsOf(result) as Rows;
+    const grant = commitGuard && rows.find((row) => row && isGrant(row));
+    if (grant) await commitGuard.confirm(result, grant);
+    return rows;
   }
 
   /** An error that shows how to create the table. It keeps the code, which programs may check. */

@@ -10,8 +10,9 @@
  */
 import { throwAfterWrite } from '../../base/errors/set-up.js';
 import { pause } from '../../base/time/clock.js';
-import { columnOf, rowsOf } from '../shared/sql/rows.js';
+import { columnOf } from '../shared/sql/rows.js';
 import { uncommitted } from '../shared/sql/uncommitted.js';
+import type { Row } from './answers.js';
 import type { PostgresQuery } from './clients.js';
 
 /** The column in which a statement that can grant returns the id of its transaction. */
@@ -40,17 +41,17 @@ const commitDelaysMs = [10, 100];
  * Not handled: the status is that of the whole transaction. If the application rolls the grant back to a savepoint, and
  * commits before the status is read, the grant counts.
  *
- * @param result of a statement that returns {@link transactionId}.
+ * @param grant the row of `result` that reports the grant, with {@link transactionId}.
  */
 export async function confirmCommit(
   query: PostgresQuery,
   result: unknown,
+  { xid }: Row,
   remedy: string,
 ): Promise<void> {
   const { isCommitted } = result as PgResult;
   if (isCommitted) return;
   if (isCommitted === false) throw uncommitted(remedy, true);
-  const { xid } = Object(rowsOf(result)[0]);
   const read = async () =>
     String(columnOf(await query(readStatus, [String(xid)]).catch(throwAfterWrite))[0]);
   let status = await read();

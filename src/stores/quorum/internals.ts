@@ -6,7 +6,7 @@ import type { ServerAccess } from '../shared/server-access.js';
 /** Combines the internals of a quorum's members. */
 export function internalsOfQuorum(members: readonly LockStore[]): StoreInternals {
   // Each attempt goes to all members, so the member that can take the fewest decides.
-  const smallest = (kind: Exclude<keyof MostTogether, 'startsTogether'>) =>
+  const smallest = (kind: Exclude<keyof MostTogether, 'startsTogether' | 'batchSize'>) =>
     Math.min(
       ...members
         .map((member) => internalsOf(member).mostTogether)

@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { PostgresStore, schema } from 'dlock-js/postgres';
 import { inspectPostgres } from '../../../../src/stores/postgres/inspect.js';
-import * as queued from '../../../../src/stores/postgres/queue-statements.js';
-import * as plain from '../../../../src/stores/postgres/statements.js';
+import { type Operation, operations } from '../../../../src/stores/postgres/operations.js';
+import { findLocker, pass } from '../../../../src/stores/postgres/statements.js';
 import { openSchema } from '../../../support/servers/postgres.js';
 import { testQueue } from '../shared/queue-model.js';
 
@@ -13,7 +13,8 @@ const database = await openSchema();
 after(() => database[Symbol.asyncDispose]());
 const { pool } = database;
 
-const words = ['statements', 'queue-statements', 'inspect'].flatMap((file) => {
+const sources = ['statements', 'queue-statements', 'batch-form', 'shared-batches', 'inspect'];
+const words = sources.flatMap((file) => {
   const source = new URL(`../../../../src/stores/postgres/${file}.ts`, import.meta.url);
   return readFileSync(source, 'utf8').match(/\b[a-z_]+\b/g) ?? [];
 });
@@ -27,10 +28,11 @@ const create = () => new PostgresStore(pool);
 const store = create();
 
 test('further columns: the server accepts every statement', async () => {
-  const texts = Object.values({ ...plain, ...queued })
-    .map((each) => (typeof each === 'function' ? each('dlock_locks', '$1') : each))
-    .filter((text) => /^\s*(WITH|SELECT|INSERT|UPDATE)\b/.test(text));
-  assert.ok(texts.length >= 13, `${texts.length} statements`);
+  const texts = Object.values<Operation>(operations)
+    .flatMap(({ single, batch }) => (batch ? [single, batch] : single))
+    .concat(pass)
+    .map((statement) => statement('dlock_locks'));
+  assert.ok(texts.length >= 26, `${texts.length} statements`);
   for (const text of texts) await pool.query(`PREPARE checked AS ${text}; DEALLOCATE checked`);
 });
 
@@ -61,7 +63,7 @@ test('further columns: a transaction records a period, and is found meanwhile', 
   assert.equal(await store.record(query, 'recorded', 'a', 'done', 60_000), true);
   const keyOf = `SELECT encode(key, 'hex') AS hex FROM dlock_locks WHERE name = 'dlock:recorded'`;
   const [{ hex }] = (await pool.query(keyOf)).rows;
-  assert.equal((await pool.query(plain.findLocker('dlock_locks'), [hex, '1000'])).rowCount, 1);
+  assert.equal((await pool.query(findLocker('dlock_locks'), [hex, '1000'])).rowCount, 1);
 });
 
 test('further columns: a sweep deletes stale rows', async () => {

@@ -1,0 +1,70 @@
+/**
+ * Each statement on a lock is written once, and comes in two forms: for one request, and for a batch of requests on
+ * different locks. A batch runs the same steps with one row of values for each request, so it gives the same results.
+ */
+
+/** What differs between the two forms of a statement. */
+export interface Form {
+  /** The FROM clause of the SELECT that reads the parameters. */
+  readonly from: string;
+  /** A last column for the result, with the key of the lock. */
+  key(column: string): string;
+  /** Returns the text of the statement. `steps` are its CTEs, without the word WITH. */
+  statement(parts: { readonly steps?: string; readonly main: string }): string;
+}
+
+export const single: Form = {
+  from: '',
+  key: () => '',
+  statement: ({ steps, main }) => (steps ? `WITH ${steps}\n${main}` : main),
+};
+
+/**
+ * The steps `requested` and `batch`, which read the parameter $1: a JSON array with the values of each request. They
+ * have the columns `request`, its `position` in the array, and `id`, the key of its lock.
+ *
+ * If a batch waited for a locked row, that row would hold up all other locks. So `batch` locks the rows first, and skips
+ * the requests whose row another transaction has locked. The statement can then only wait for a row that is being
+ * inserted.
+ *
+ * Performance: with the cast to a number, the planner expects one request, and uses the index as for a single lock. For
+ * a boolean it expects dozens, and prefers to read thousands of rows.
+ */
+export function batchSteps(table: string, { locksRows = true } = {}): string {
+  const rows = `SELECT key FROM ${table} WHERE key = ANY (ARRAY(SELECT id FROM requested))`;
+  const lockedByOthers = `${rows} EXCEPT SELECT * FROM (${rows} FOR UPDATE SKIP LOCKED) AS ours`;
+  return `
+requested AS MATERIALIZED (
+  SELECT value AS request, ordinality - 1 AS position, decode(value ->> 0, 'hex') AS id
+  FROM jsonb_array_elements(CAST(CAST($1 AS text) AS jsonb)) WITH ORDINALITY
+),
+batch AS MATERIALIZED (
+  SELECT * FROM requested WHERE CAST(${locksRows ? `id IN (${lockedByOthers})` : 'id IS NULL'} AS int) = 0
+)`;
+}
+
+/**
+ * The form for a batch. Its parameters are $1, as in {@link batchSteps}, and $2, `lock_timeout`.
+ *
+ * Returns a row for each request that it has not skipped: its `position`; `found`, whether the single statement would
+ * have returned a row; and the columns of that row.
+ */
+export function batchForm(table: string, options?: { readonly locksRows: boolean }): Form {
+  return {
+    from: ' FROM batch',
+    key: (column) => `, ${column} AS key`,
+    statement: ({ steps, main }) => `
+WITH ${batchSteps(table, options)},${readingRequests(`${steps ? `${steps},` : ''}\ndone AS (${main})`)}
+SELECT CAST(batch.position AS text) AS position, done.key IS NOT NULL AS found, done.*
+FROM batch FULL JOIN done ON done.key = batch.id`,
+  };
+}
+
+/** Replaces each parameter with the value in `batch.request`, and the last one, `lock_timeout`, with $2. */
+function readingRequests(text: string): string {
+  const parameter = /CAST\(\$(\d+) AS text\)/g;
+  const last = Math.max(...Array.from(text.matchAll(parameter), ([, number]) => Number(number)));
+  return text.replace(parameter, (_, number) =>
+    Number(number) === last ? 'CAST($2 AS text)' : `(batch.request ->> ${number - 1})`,
+  );
+}
