@@ -20,31 +20,32 @@ export const single: Form = {
 };
 
 /**
- * The steps `requested` and `batch`, which read the parameter $1: a JSON array with the values of each request. They
- * have the columns `request`, its `position` in the array, and `id`, the key of its lock.
+ * The step `batch`, which reads the parameter $1: a JSON array with the values of each request. It has the columns
+ * `request`, its `position` in the array, and `id`, the key of its lock.
  *
- * If a batch waited for a locked row, that row would hold up all other locks. So `batch` locks the rows first, and skips
- * the requests whose row another transaction has locked. The statement can then only wait for a row that is being
+ * If a batch waited for a locked row, that row would hold up all other locks. So this step locks the rows first, and
+ * skips the requests whose row another transaction has locked. The statement can then only wait for a row that is being
  * inserted.
  *
- * Performance: with the cast to a number, the planner expects one request, and uses the index as for a single lock. For
- * a boolean it expects dozens, and prefers to read thousands of rows.
+ * Performance: `isSkipped` is a number, so that the planner expects one request, and uses the index as for a single
+ * lock. For a boolean it expects fifty, and prefers to read thousands of rows.
  */
-export function batchSteps(table: string, { locksRows = true } = {}): string {
-  const rows = `SELECT key FROM ${table} WHERE key = ANY (ARRAY(SELECT id FROM requested))`;
-  const lockedByOthers = `${rows} EXCEPT SELECT * FROM (${rows} FOR UPDATE SKIP LOCKED) AS ours`;
+export function batchStep(table: string, { locksRows = true } = {}): string {
+  const row = `FROM ${table} WHERE key = requested.id`;
+  const isSkipped = locksRows
+    ? `coalesce((SELECT 0 ${row} FOR UPDATE SKIP LOCKED), (SELECT 1 ${row}), 0)`
+    : 'num_nulls(id)';
   return `
-requested AS MATERIALIZED (
-  SELECT value AS request, ordinality - 1 AS position, decode(value ->> 0, 'hex') AS id
-  FROM jsonb_array_elements(CAST(CAST($1 AS text) AS jsonb)) WITH ORDINALITY
-),
 batch AS MATERIALIZED (
-  SELECT * FROM requested WHERE CAST(${locksRows ? `id IN (${lockedByOthers})` : 'id IS NULL'} AS int) = 0
+  SELECT * FROM (
+    SELECT value AS request, ordinality - 1 AS position, decode(value ->> 0, 'hex') AS id
+    FROM jsonb_array_elements(CAST(CAST($1 AS text) AS jsonb)) WITH ORDINALITY OFFSET 0
+  ) AS requested WHERE ${isSkipped} = 0
 )`;
 }
 
 /**
- * The form for a batch. Its parameters are $1, as in {@link batchSteps}, and $2, `lock_timeout`.
+ * The form for a batch. Its parameters are $1, as in {@link batchStep}, and $2, `lock_timeout`.
  *
  * Returns a row for each request that it has not skipped: its `position`; `found`, whether the single statement would
  * have returned a row; and the columns of that row.
@@ -54,7 +55,7 @@ export function batchForm(table: string, options?: { readonly locksRows: boolean
     from: ' FROM batch',
     key: (column) => `, ${column} AS key`,
     statement: ({ steps, main }) => `
-WITH ${batchSteps(table, options)},${readingRequests(`${steps ? `${steps},` : ''}\ndone AS (${main})`)}
+WITH ${batchStep(table, options)},${readingRequests(`${steps ? `${steps},` : ''}\ndone AS (${main})`)}
 SELECT CAST(batch.position AS text) AS position, done.key IS NOT NULL AS found, done.*
 FROM batch FULL JOIN done ON done.key = batch.id`,
   };

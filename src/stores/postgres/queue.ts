@@ -53,7 +53,7 @@ export class Queue {
   }
 
   forget(key: string, token: string): void {
-    this.#places.delete(key + token);
+    if (this.#places.size > 0) this.#places.delete(key + token);
   }
 
   /** Remembers that a release reserves the lock for this token, which will ask for it next. */

@@ -5,7 +5,7 @@
  * They have the parameters and the results that `batchForm` describes, and use the steps of queue-statements.ts. They
  * skip the requests that need one of the queue's rarer rules, which are then sent alone.
  */
-import { batchSteps } from './batch-form.js';
+import { batchStep } from './batch-form.js';
 import { change, countOf, live, reserveForFirst } from './queue-statements.js';
 import { configure, milliseconds, notifyUntil, now, ttlIn } from './statements.js';
 import { transactionId } from './transactions.js';
@@ -43,7 +43,7 @@ interface SharedBatch {
 function sharedBatch(table: string, statement: SharedBatch): string {
   const { token, reads, decide, reserves = false, prepare = '', result } = statement;
   return `
-WITH ${batchSteps(table)},${prepare}
+WITH ${batchStep(table)},${prepare}
 asked AS MATERIALIZED (
   SELECT id, '' AS mine, '' AS place, ${now} AS now, ${configure('$2')} FROM batch GROUP BY id
 ),${live(table)},
