@@ -19,6 +19,14 @@ export const single: Form = {
   statement: ({ steps, main }) => (steps ? `WITH ${steps}\n${main}` : main),
 };
 
+export interface BatchOptions {
+  /** A condition in SQL. Unless it holds, the step `batch` neither locks nor skips rows. */
+  readonly skipsIf?: string;
+}
+
+/** The parameter $1 of a batch. */
+export const requests = 'CAST(CAST($1 AS text) AS jsonb)';
+
 /**
  * The step `batch`, which reads the parameter $1: a JSON array with the values of each request. It has the columns
  * `request`, its `position` in the array, and `id`, the key of its lock.
@@ -30,16 +38,15 @@ export const single: Form = {
  * Performance: `isSkipped` is a number, so that the planner expects one request, and uses the index as for a single
  * lock. For a boolean it expects fifty, and prefers to read thousands of rows.
  */
-export function batchStep(table: string, { locksRows = true } = {}): string {
+export function batchStep(table: string, { skipsIf = 'true' }: BatchOptions = {}): string {
   const row = `FROM ${table} WHERE key = requested.id`;
-  const isSkipped = locksRows
-    ? `coalesce((SELECT 0 ${row} FOR UPDATE SKIP LOCKED), (SELECT 1 ${row}), 0)`
-    : 'num_nulls(id)';
+  const isLocked = `coalesce((SELECT 0 ${row} FOR UPDATE SKIP LOCKED), (SELECT 1 ${row}), 0)`;
+  const isSkipped = `CASE WHEN ${skipsIf} THEN ${isLocked} ELSE num_nulls(id) END`;
   return `
 batch AS MATERIALIZED (
   SELECT * FROM (
     SELECT value AS request, ordinality - 1 AS position, decode(value ->> 0, 'hex') AS id
-    FROM jsonb_array_elements(CAST(CAST($1 AS text) AS jsonb)) WITH ORDINALITY OFFSET 0
+    FROM jsonb_array_elements(${requests}) WITH ORDINALITY OFFSET 0
   ) AS requested WHERE ${isSkipped} = 0
 )`;
 }
@@ -50,7 +57,7 @@ batch AS MATERIALIZED (
  * Returns a row for each request that it has not skipped: its `position`; `found`, whether the single statement would
  * have returned a row; and the columns of that row.
  */
-export function batchForm(table: string, options?: { readonly locksRows: boolean }): Form {
+export function batchForm(table: string, options?: BatchOptions): Form {
   return {
     from: ' FROM batch',
     key: (column) => `, ${column} AS key`,

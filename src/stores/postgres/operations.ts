@@ -1,6 +1,6 @@
 /** The operations on the table of the locks, and what the store must know to send each of them. */
 import { booleanColumn, type Row } from './answers.js';
-import { batchForm, type Form } from './batch-form.js';
+import { type BatchOptions, batchForm, type Form } from './batch-form.js';
 import { acquireQueued, readPlace, releaseQueued } from './queue-statements.js';
 import { acquireSharedBatch, extendSharedBatch, releaseSharedBatch } from './shared-batches.js';
 import {
@@ -31,9 +31,12 @@ export interface Operation {
  * Every statement on a lock has a batch. One without would get a hundred requests at once, right after the batch that
  * leads to it, and these would fill the pool's queue.
  */
-const inBothForms = (statement: (table: string, form?: Form) => string, locksRows = true) => ({
+const inBothForms = (
+  statement: (table: string, form?: Form) => string,
+  options?: BatchOptions,
+) => ({
   single: statement,
-  batch: (table: string) => statement(table, batchForm(table, { locksRows })),
+  batch: (table: string) => statement(table, batchForm(table, options)),
 });
 
 const keyAndToken = ([key, token]: readonly string[]) => `${key}${token}`;
@@ -54,7 +57,7 @@ export const operations = {
     isAttempt: true,
     isGrant: isGranted,
   },
-  readPlace: { ...inBothForms(readPlace, false), isAttempt: true },
+  readPlace: { ...inBothForms(readPlace, { skipsIf: 'false' }), isAttempt: true },
   relay: { ...inBothForms(relay), isAttempt: true, isGrant: () => true },
   extend: { ...inBothForms(extend), isGrant: isOurs },
   extendShared: { single: extend, batch: extendSharedBatch, idOf: keyAndToken, isGrant: isOurs },

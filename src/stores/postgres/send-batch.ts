@@ -13,7 +13,7 @@
  * and `LockedRows` retries them with a backoff.
  *
  * One request can also make the server roll back the whole batch, for example by violating a constraint. The batch is
- * then bisected until that request is alone.
+ * then bisected until that request's lock is alone.
  */
 import { clock } from '../../base/time/clock.js';
 import { booleanColumn, numberOf, type Rows } from './answers.js';
@@ -56,9 +56,9 @@ async function send(
   try {
     skipped = await sendTogether(transport, requests);
   } catch (error) {
-    if (!mayConcernOneRow(error) || clock.monotonic() >= deadline)
+    const half = secondHalfOf(requests);
+    if (half === 0 || !mayConcernOneRow(error) || clock.monotonic() >= deadline)
       return rejectAll(requests, error);
-    const half = Math.ceil(requests.length / 2);
     await send(transport, requests.slice(0, half), deadline);
     return send(transport, requests.slice(half), deadline);
   }
@@ -88,6 +88,13 @@ async function sendTogether(
   );
   for (const [position, result] of results) requests[position]?.resolve(result);
   return requests.filter((_, position) => !results.has(position));
+}
+
+/** Where the second half of the locks begins. 0 if all requests are for one shared lock. */
+function secondHalfOf(requests: BatchRequest[]): number {
+  const keys = requests.map(({ values: [key] }) => key);
+  const locks = [...new Set(keys)];
+  return keys.indexOf(locks[Math.floor(locks.length / 2)]);
 }
 
 function rejectAll(requests: BatchRequest[], error: unknown): void {

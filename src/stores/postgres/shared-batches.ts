@@ -5,13 +5,19 @@
  * They have the parameters and the results that `batchForm` describes, and use the steps of queue-statements.ts. They
  * skip the requests that need one of the queue's rarer rules, which are then sent alone.
  */
-import { batchStep } from './batch-form.js';
+import { batchStep, requests } from './batch-form.js';
 import { change, countOf, live, reserveForFirst } from './queue-statements.js';
 import { configure, milliseconds, notifyUntil, now, ttlIn } from './statements.js';
 import { transactionId } from './transactions.js';
 
 /** The value that is the parameter with this number in the single statement. */
 const parameter = (number: number) => `request ->> ${number - 1}`;
+
+/**
+ * A batch for one lock waits for its row, as a single request does. On a busy lock, it would otherwise be skipped again
+ * and again. The requests are sorted by their keys.
+ */
+const hasSeveralLocks = `(SELECT list -> 0 ->> 0 <> list -> -1 ->> 0 FROM ${requests} AS list)`;
 
 interface SharedBatch {
   /** The number of the parameter with the token. */
@@ -43,7 +49,7 @@ interface SharedBatch {
 function sharedBatch(table: string, statement: SharedBatch): string {
   const { token, reads, decide, reserves = false, prepare = '', result } = statement;
   return `
-WITH ${batchStep(table)},${prepare}
+WITH ${batchStep(table, { skipsIf: hasSeveralLocks })},${prepare}
 asked AS MATERIALIZED (
   SELECT id, '' AS mine, '' AS place, ${now} AS now, ${configure('$2')} FROM batch GROUP BY id
 ),${live(table)},

@@ -51,7 +51,7 @@ const sendsPerPause = 50;
  */
 const rowWaitBeside = (waiting: number) => Math.max(25, Math.round(250 / Math.max(1, waiting)));
 
-/** How long a batch waits for a row that is being inserted. Meanwhile it keeps the rows of its other locks locked. */
+/** How long a batch of several locks waits for a row that is being inserted. Meanwhile it keeps its other rows locked. */
 const batchRowWaitMs = 50;
 
 export class Table {
@@ -150,16 +150,17 @@ export class Table {
    */
   #sender(operation: Operation, values: string[]): () => Promise<Rows> {
     const key = operation.batch && values[0];
-    let batcher = this.#batcherFor(operation);
+    const batcher = this.#batcherFor(operation);
     let blocked: { readonly error: unknown; readonly locker: unknown } | undefined;
     return async () => {
       const locker = blocked && key && (await this.#lockerOf(key));
       if (locker && locker === blocked?.locker) throw blocked.error;
       try {
-        return await (batcher?.add(values) ?? this.#sendAlone(operation, values));
+        // A batch would skip the locked row instead of waiting for it.
+        return await (batcher && !blocked
+          ? batcher.add(values)
+          : this.#sendAlone(operation, values));
       } catch (error) {
-        // A retry must wait for the row, which a batch would skip.
-        batcher = undefined;
         blocked = isRowLocked(error) ? { error, locker } : undefined;
         throw error;
       }
@@ -189,9 +190,12 @@ export class Table {
     });
   }
 
+  get #rowWaitMs(): number {
+    return Math.min(this.#timeout, rowWaitBeside(this.lockedRows.waiting));
+  }
+
   #sendAlone({ single, isGrant }: Operation, values: string[]): Promise<Rows> {
-    const rowWait = Math.min(this.#timeout, rowWaitBeside(this.lockedRows.waiting));
-    return this.#query(single, [...values, `${rowWait}`], (row) => isGrant?.(row, values));
+    return this.#query(single, [...values, `${this.#rowWaitMs}`], (row) => isGrant?.(row, values));
   }
 
   #sendTogether(
@@ -199,7 +203,9 @@ export class Table {
     statement: Operation['single'],
     requests: string[][],
   ): Promise<Rows> {
-    const values = [JSON.stringify(requests), `${Math.min(this.#timeout, batchRowWaitMs)}`];
+    const isOneLock = requests.every(([key]) => key === requests[0]?.[0]);
+    const rowWaitMs = Math.min(this.#rowWaitMs, isOneLock ? Infinity : batchRowWaitMs);
+    const values = [JSON.stringify(requests), `${rowWaitMs}`];
     return this.#query(
       statement,
       values,
