@@ -27,6 +27,7 @@ export class Group {
   readonly #session: Session;
   readonly #members: Member[] = [];
   readonly #timers: unknown[] = [];
+  #isYielding = false;
 
   constructor(session: Session) {
     this.#session = session;
@@ -40,11 +41,23 @@ export class Group {
     this.#members.push({ claim, answer });
     // A grant that waits for long would keep others out meanwhile, and its caller would get less of its ttl.
     const limitWait = () => {
-      if (claim.state !== 'granted') return;
-      const ms = Math.min(longestHoldUp, claim.remaining / 10);
-      this.#timers.push(clock.setTimer(() => abandon(claim), ms, 'idle'));
+      if (claim.state === 'granted')
+        this.#abandonLater(claim, clock.monotonic() + claim.remaining / 10);
     };
     answer.then(limitWait, () => {});
+  }
+
+  /**
+   * Abandons a grant at `deadline`, or sooner if it waits behind a slow answer. If `read` is only yielding, no answer is
+   * slow: the process was paused, and the grant is about to be offered.
+   */
+  #abandonLater(claim: Claim, deadline: number): void {
+    const onTimeout = () => {
+      if (this.#isYielding && clock.monotonic() < deadline) this.#abandonLater(claim, deadline);
+      else abandon(claim);
+    };
+    const delayMs = Math.min(longestHoldUp, deadline - clock.monotonic());
+    this.#timers.push(clock.setTimer(onTimeout, delayMs, 'idle'));
   }
 
   /**
@@ -69,7 +82,9 @@ export class Group {
         offer(claim, index);
         pauseAt ??= clock.monotonic() + longestBlock;
         if (clock.monotonic() < pauseAt) continue;
+        this.#isYielding = true;
         await pause(oneLoopIteration);
+        this.#isYielding = false;
         pauseAt = undefined;
       }
       return 'granted';
