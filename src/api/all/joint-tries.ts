@@ -55,9 +55,18 @@ export class JointTries {
     return this.#session.groupLimits.most.startsTogether === true && this.#mayChain;
   }
 
-  /** Chains tries behind the attempt on the first lock, if that has just been sent. */
+  /**
+   * Chains tries behind the attempt on the first lock, if that has just been sent. If that lock was refused last time, the
+   * chain waits for its grant: a process that polls for held locks would otherwise send a request for each name each time.
+   */
   sendBehind(first: Claim): void {
     if (!first.isSent || !this.#startsWithChain) return;
+    const { groupLimits } = this.#session;
+    first.pendingAnswer?.then(
+      ({ granted }) => groupLimits.recordFirstLock(first.name, granted),
+      () => {},
+    );
+    if (groupLimits.wasRefused(first.name)) return;
     // These tries count as a group only once they are read. Until then, other calls see them only as attempts in flight.
     const names = this.#namesFrom(1, this.#session.admission.spare(this.#shareOfQueue));
     if (names.length === 0) return;

@@ -19,6 +19,8 @@ const longestDelay = 40;
 /** For how many milliseconds `pauseChains` lasts. */
 const chainPause = 10_000;
 
+const maxRefusedNames = 1_000;
+
 const unlimited: MostTogether = { oneLock: Infinity, severalLocks: Infinity };
 
 interface Times {
@@ -43,6 +45,7 @@ export class GroupLimits {
   /** When the callers of any lock were last seen to be behind. */
   #behindAt: Moment = -Infinity;
   #chainsPausedAt = -Infinity;
+  readonly #refusedFirstLocks = new Set<string>();
 
   constructor(store: LockStore, admission: Admission) {
     this.#store = store;
@@ -79,6 +82,20 @@ export class GroupLimits {
   /** For a chain that has failed. A proxy may keep the locks on different servers, or reject a script for two of them. */
   pauseChains(): void {
     this.#chainsPausedAt = clock.monotonic();
+  }
+
+  /** Records the response for the first lock of a call that takes several. */
+  recordFirstLock(name: string, isGranted: boolean): void {
+    const refused = this.#refusedFirstLocks;
+    refused.delete(name);
+    if (isGranted) return;
+    if (refused.size === maxRefusedNames) refused.clear();
+    refused.add(name);
+  }
+
+  /** Whether the last such call that began with this lock was refused there. */
+  wasRefused(name: string): boolean {
+    return this.#refusedFirstLocks.has(name);
   }
 
   get #burstBound(): number {
