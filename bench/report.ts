@@ -1,7 +1,7 @@
 /** RESULTS.md: the tables, and all that one must know to judge or repeat them. */
 import { execFileSync } from 'node:child_process';
 import { cpus, release, totalmem, type } from 'node:os';
-import { contestants, fromUrl, underLoad } from './contestants/index.js';
+import { contestants, fromUrl, onPostgres, underLoad } from './contestants/index.js';
 import { measures } from './measures/index.js';
 
 /** What a measure has left: its tables in Markdown, or why there are none. */
@@ -66,7 +66,7 @@ function conditions({ parts }: Run): string {
 }
 
 function settings(): string {
-  const all = [...new Set([...contestants, ...underLoad, ...fromUrl])];
+  const all = [...new Set([...contestants, ...underLoad, ...fromUrl, ...onPostgres])];
   const rows = all.map(({ name, settings }) => `| ${name} | ${settings} |`);
   return `| contestant | settings |\n| :-- | :-- |\n${rows.join('\n')}`;
 }

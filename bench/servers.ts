@@ -23,7 +23,7 @@ export async function startServers(): Promise<{ addresses: Addresses; stop(): Pr
   const servers = await Promise.all([
     startRedis([], onHost),
     startMemcached([], onHost),
-    startPostgres(),
+    startPostgres(['-c', 'max_connections=200']),
     startMysql([], onHost),
     startEtcd([], onHost),
     startMongodb(),

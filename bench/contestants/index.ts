@@ -1,5 +1,6 @@
 /** Everybody who is measured, in the order of the tables. */
 import { isChosen } from '../choice.js';
+import { advisoryLocks, preparedAdvisoryLocks } from './advisory.js';
 import { asyncMutex } from './async-mutex.js';
 import { bares } from './bare.js';
 import type { Ability, Contestant } from './contestant.js';
@@ -39,10 +40,18 @@ export const sharing = [
 
 export const takingSeveral = [...onEveryStore, redlock].filter(isChosen);
 
+export const onPostgres = [
+  ...dlocks.filter(({ server }) => server === 'postgres'),
+  advisoryLocks,
+  preparedAdvisoryLocks,
+].filter(isChosen);
+
 export const fromUrl = openedStores.filter(isChosen);
 
 export function contestantNamed(name: string): Contestant {
-  const contestant = [...contestants, ...underLoad, ...fromUrl].find((each) => each.name === name);
+  const contestant = [...contestants, ...underLoad, ...fromUrl, ...onPostgres].find(
+    (each) => each.name === name,
+  );
   if (!contestant) throw new RangeError(`There is no contestant ${name}`);
   return contestant;
 }

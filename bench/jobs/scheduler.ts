@@ -19,6 +19,8 @@ export interface Terms extends Pick<OwnServer, 'port'> {
   readonly ttl?: number;
   /** How often a run may begin. Default: the application does not care. */
   readonly attempts?: number | undefined;
+  /** The size of an SQL pool. Default: that of the library. */
+  readonly maxConnections?: number;
 }
 
 /** Libraries that can tell a job to stop pass a signal. */

@@ -16,10 +16,10 @@ function dlock(
     store,
     settings:
       '`openStore` and `schedule`; `attempts` only where a number is wanted; `job.stop({ wait })` on SIGTERM',
-    async open({ port, fleet, ttl, attempts }, onError) {
+    async open({ port, fleet, ttl, attempts, maxConnections }, onError) {
       const { openStore } = await import('dlock-js/open');
       const { schedule } = await import('dlock-js/schedule');
-      const locks = await openStore(urlOf(port), { prefix: `${fleet}:`, ttl });
+      const locks = await openStore(urlOf(port), { prefix: `${fleet}:`, ttl, maxConnections });
       const options = { onError, ...(attempts && { attempts }) };
       const jobs: Job[] = [];
       return {

@@ -7,13 +7,18 @@ import { Worker } from '../workers.js';
 import { type Bench, interleave } from './measure.js';
 import { attempt, freshName, proxied } from './waiters.js';
 
-const delays = [1, 10];
 const sizes = [1, 4];
-/** How often a case is timed, unless its runs have taken `enough` milliseconds together. */
-const rounds = 9;
+/** In milliseconds. */
 const enough = 1_500;
-/** How often a case runs before it is timed, unless those runs have taken `enough` milliseconds together. */
-const warmUps = 20;
+
+interface Settings {
+  /** How many milliseconds the server is away. With 0 there is no proxy, so no requests are counted. */
+  readonly delays: readonly number[];
+  /** How often a case is timed, unless its runs have taken `enough` together. */
+  readonly rounds: number;
+  /** How often a case runs before it is timed, unless those runs have taken `enough` together. */
+  readonly warmUps: number;
+}
 
 export interface Case {
   readonly title: string;
@@ -67,12 +72,14 @@ export async function compare(
   contestants: readonly Contestant[],
   peer: Contestant,
   cases: readonly Case[],
+  settings: Settings = { delays: [1, 10], rounds: 9, warmUps: 20 },
 ): Promise<Table[]> {
+  const { delays } = settings;
   const tables: Table[] = [];
   for (const delay of delays) {
     const fleets: Fleet[] = [];
     for (const contestant of contestants) {
-      const way = await proxied(contestant, bench.addresses, delay);
+      const way = delay > 0 ? await proxied(contestant, bench.addresses, delay) : undefined;
       // Files are not some way off, so they are measured once.
       if (!way && delay !== delays[0]) continue;
       const start = () => Worker.start(measure, contestant, way?.addresses ?? bench.addresses);
@@ -81,7 +88,7 @@ export async function compare(
     }
     for (const each of cases) {
       bench.progress(`${delay} ms, ${each.title}`);
-      tables.push(await tableOf(each, delay, fleets, peer));
+      tables.push(await tableOf(each, delay, fleets, peer, settings));
     }
     for (const { workers, proxy } of fleets) {
       for (const worker of workers) worker.end();
@@ -96,6 +103,7 @@ async function tableOf(
   delay: number,
   fleets: Fleet[],
   peer: Contestant,
+  { rounds, warmUps }: Settings,
 ): Promise<Table> {
   const results: Map<Contestant, Run[]>[] = [];
   await repeat(each, fleets, Math.max(...sizes), warmUps);
@@ -107,7 +115,7 @@ async function tableOf(
       : results.flatMap((runs) => cellsOf(runs.get(contestant), runs.get(peer))),
   });
   return {
-    title: `${each.title}, the server ${delay} ms away`,
+    title: `${each.title}, ${delay > 0 ? `the server ${delay} ms away` : 'on loopback'}`,
     text: `${each.text} The figures are medians of ${rounds} runs, or of fewer once these have taken ${enough / 1_000} s together; in brackets the middle half. Requests and processor time are those of all processes together.`,
     columns: sizes.flatMap((size) => [
       `${size === 1 ? '1 process' : `${size} processes`}, ms`,
@@ -163,7 +171,7 @@ function cellsOf(runs: readonly Run[] = [], peer: readonly Run[] = []): string[]
   return [
     runs.length > 1 ? withSpread(spread(times)) : number(median(times)),
     number(median(times) / median(peer.map(({ time }) => time))),
-    Number.isNaN(requests) ? 'no wire' : Math.round(requests).toLocaleString('en-US'),
+    Number.isNaN(requests) ? 'not counted' : Math.round(requests).toLocaleString('en-US'),
     number(median(runs.map(({ processor }) => processor))),
   ];
 }

@@ -24,6 +24,7 @@ export const measures: { readonly [name: string]: Entry } = {
   turns: { title: 'Processes that loop over one lock', load: () => import('./turns.js') },
   sharing: { title: 'Many callers share one lock', load: () => import('./sharing.js') },
   several: { title: 'Several locks with one call', load: () => import('./several.js') },
+  advisory: { title: 'PostgreSQL beside advisory locks', load: () => import('./advisory.js') },
   'lost-reply': {
     title: 'The reply to an acquire is lost',
     load: () => import('./lost-reply.js'),

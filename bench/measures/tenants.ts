@@ -10,7 +10,9 @@ import { Worker } from '../workers.js';
 import { type Bench, failed, type Measure } from './measure.js';
 
 /** How many schedules, on each kind of store. */
-const counts = { redis: 5_000, 'persistent redis': 5_000, memcached: 5_000, postgres: 2_000 };
+const counts = { redis: 5_000, 'persistent redis': 5_000, memcached: 5_000, postgres: 3_000 };
+/** The pool of each server, on PostgreSQL. */
+const maxConnections = 2;
 /** Milliseconds from the first schedule to the due time. A slow machine starts again with the second. */
 const leads = [11_000, 30_000];
 /** In milliseconds: the least time between the last schedule and the due time. */
@@ -28,7 +30,7 @@ export const measure: Measure = {
       const cells = await cellsFor(contestant, count, bench).catch(failed);
       rows.push({ contestant, cells: [number(count), ...cells] });
     }
-    const text = `Two servers have the same daily schedules, which they have created at least ${rest / 1_000} s before all are due. The store is on the same machine, the job does nothing, and each library has its default ttl. One round, which ends ${aftermath / 1_000} s after the last run has begun, or ${limit / 1_000} s after the due time. The memory is the peak of the larger process. The processor time is that of both, from the due time on.`;
+    const text = `Two servers have the same daily schedules, which they have created at least ${rest / 1_000} s before all are due. The store is on the same machine, the job does nothing, and each library has its default ttl. On PostgreSQL, each server has a pool of ${maxConnections}. One round, which ends ${aftermath / 1_000} s after the last run has begun, or ${limit / 1_000} s after the due time. The memory is the peak of the larger process. The processor time is that of both, from the due time on.`;
     const columns = [
       'schedules',
       'the median run is late by, s',
@@ -58,7 +60,8 @@ async function cellsFor(scheduler: Scheduler, count: number, bench: Bench): Prom
 async function runAtOnce(scheduler: Scheduler, count: number, lead: number) {
   await using store = await startStore(scheduler);
   const file = new URL('../jobs/tenants.js', import.meta.url);
-  const args = [scheduler.name, JSON.stringify({ port: store.port, fleet: 'tenants' })];
+  const pool = scheduler.store === 'postgres' && { maxConnections };
+  const args = [scheduler.name, JSON.stringify({ port: store.port, fleet: 'tenants', ...pool })];
   const servers = await Promise.all([Worker.fork(file, args), Worker.fork(file, args)]);
   const askAll = <Answer>(task: string, parameters?: unknown) =>
     Promise.all(servers.map((server) => server.ask<Answer>(task, parameters)));
