@@ -87,6 +87,10 @@ export class Relay {
     return this.#waiting;
   }
 
+  isReleasing(key: string): boolean {
+    return this.#pending.has(key);
+  }
+
   /** Resolves to whether the lock was held. */
   async release(key: string, handover: Handover): Promise<boolean> {
     // A releases the lock and reserves it for B, while B stops waiting and sends a release, too. On another connection,

@@ -124,6 +124,32 @@ test('a refused try takes no later lock, and publishes no refusal for it', async
   assert.equal(await held(), 'b');
 });
 
+test('a try that polls for a held first lock sends a chain only the first time, and after its grant', async () => {
+  await memory.acquire('a', thief, 60_000);
+  const poll = async () => {
+    store.rounds.length = 0;
+    await clock.passing(tryAcquireAll(store, names).then((leases) => leases?.release()));
+    await clock.advance(roundTrip);
+    return [...store.rounds];
+  };
+  assert.deepEqual([await poll(), await poll(), await poll()], [[5], [1], [1]]);
+  await memory.release('a', thief);
+  assert.deepEqual([await poll(), await poll()], [[1, 4], [5]]);
+});
+
+for (const [outcome, ttl, attempts] of [
+  ['takes the grants that have arrived', 30_000, 5],
+  ['replaces the grants that have spent a tenth of their ttl', 3_000, 7],
+] as const) {
+  test(`after a pause of the process, acquireAll ${outcome}`, async (t) => {
+    // So all later answers have arrived when the call begins to read them.
+    store.fates.a = answeredAfter(2 * roundTrip);
+    t.after(subscribe('granted', ({ name }) => name === 'c' && clock.block(400)));
+    assert.ok((await clock.passing(acquireAll(store, names, { ttl }))).held);
+    assert.equal(store.attempts.length, attempts);
+  });
+}
+
 test('a try right behind a refused one does not meet the locks that this has given back', async () => {
   const many = Array.from({ length: 100 }, (_, index) => `${100 + index}`);
   await memory.acquire('199', thief, 60_000);

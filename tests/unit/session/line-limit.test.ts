@@ -15,8 +15,8 @@ let served: number;
 let failures: string[];
 beforeEach(() => {
   store = new DistantStore(new MemoryStore());
-  // The store serves 20,000 attempts a second.
-  store.maxAttemptsInFlight = 200;
+  // The store serves 2,000 attempts a second.
+  store.maxAttemptsInFlight = 20;
   [names, served, failures] = [0, 0, []];
 });
 
@@ -35,11 +35,12 @@ const pending = () => names - served - failures.length;
 async function overload(): Promise<void> {
   while (failures.length === 0) {
     call(600);
-    await clock.advance(roundTrip);
+    await clock.advance(10 * roundTrip);
   }
 }
 
 test('a few rushes are served, and so are the callers behind them', async () => {
+  store.maxAttemptsInFlight = 200;
   for (const count of [6_000, 3_000, 1_000]) {
     call(count);
     await clock.advance(2 * roundTrip);
@@ -51,8 +52,20 @@ test('a few rushes are served, and so are the callers behind them', async () => 
   assert.deepEqual(failures, []);
 });
 
+test('a rush is served although it arrives over many turns', async () => {
+  store.maxAttemptsInFlight = 200;
+  while (pending() < 7_000 && failures.length === 0) {
+    call(600);
+    await clock.advance(roundTrip);
+  }
+  await clock.advance(400);
+  assert.deepEqual([pending(), failures], [0, []]);
+});
+
 test('in a lasting overload, the line becomes short, and the store stays busy', async () => {
   await overload();
+  store.maxAttemptsInFlight = 200;
+  await clock.advance(roundTrip);
   const before = served;
   for (let round = 0; round < 40; round++) {
     call(250);
@@ -77,18 +90,17 @@ test('a rush is served right after an overload has ended in an outage', async ()
   store.acquire = acquire;
   const failed = failures.length;
   call(3_000);
-  await clock.advance(500);
+  await clock.advance(3_000);
   assert.deepEqual([pending(), failures.length], [0, failed]);
 });
 
 test('a longer timeout allows a longer line', async () => {
   Object.assign(store, { timeout: 20_000 });
-  while (pending() < 7_000 && failures.length === 0) {
+  while (pending() < 9_000 && failures.length === 0) {
     call(600);
-    await clock.advance(roundTrip);
+    await clock.advance(10 * roundTrip);
   }
-  await clock.advance(400);
-  assert.deepEqual([pending(), failures], [0, []]);
+  assert.deepEqual(failures, []);
 });
 
 test('an attempt that finds the line full fails only after a turn of the event loop', async () => {

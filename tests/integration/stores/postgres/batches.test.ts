@@ -1,0 +1,316 @@
+/** The requests of one tick share a statement, and the trouble of one lock does not spread to the others. */
+import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { randomUUID } from 'node:crypto';
+import { after, describe, type TestContext, test } from 'node:test';
+import { acquire, acquireAll, type Lease, type LockStore, settled, tryAcquire } from 'dlock-js';
+import { openStore } from 'dlock-js/open';
+import { PostgresStore, schema } from 'dlock-js/postgres';
+import { Pool } from 'pg';
+import postgres from 'postgres';
+import postgres4 from 'postgres4';
+import { Keys } from '../../../../src/stores/postgres/keys.js';
+import { eventually } from '../../../../src/testing/fixture.js';
+import { startCountingProxy } from '../../../support/proxy/counting.js';
+import { postgres as framing } from '../../../support/proxy/databases.js';
+import { startPostgres } from '../../../support/servers/postgres.js';
+
+const server = await startPostgres();
+const proxy = await startCountingProxy(server.port, framing);
+const countedUrl = `postgres://postgres@127.0.0.1:${proxy.port}/postgres`;
+const admin = new Pool({ connectionString: server.url });
+await admin.query(schema());
+after(async () => {
+  await admin.end();
+  await proxy[Symbol.asyncDispose]();
+  await server.stop();
+});
+
+const options = { timeout: 30_000 };
+
+function newNames(length: number): string[] {
+  const prefix = randomUUID();
+  return Array.from({ length }, (_, index) => `${prefix} ${index}`);
+}
+
+function poolOfTwo(t: TestContext, connectionString = countedUrl): Pool {
+  const pool = new Pool({ connectionString, max: 2 });
+  t.after(() => pool.end());
+  return pool;
+}
+
+function sqlOfTwo(t: TestContext, create = postgres, url = countedUrl) {
+  const sql = create(url, { max: 2, transform: create.camel });
+  t.after(() => sql.end());
+  return sql;
+}
+
+async function tryEach(store: LockStore, names: string[], limit = 1): Promise<Lease[]> {
+  const leases = await Promise.all(names.map((name) => tryAcquire(store, name, { limit })));
+  return leases.filter((lease) => lease !== null);
+}
+
+async function releaseEach(leases: Lease[]): Promise<void> {
+  assert.ok(!(await Promise.all(leases.map((lease) => lease.release()))).includes(false));
+}
+
+/** Resolves to the result of `work`, and fails if that has taken more than `max` requests to the server. */
+async function inRequests<T>(max: number, work: () => Promise<T>): Promise<T> {
+  const before = proxy.commands;
+  const result = await work();
+  assert.ok(proxy.commands - before <= max, `${proxy.commands - before} requests`);
+  return result;
+}
+
+/** Runs a statement in a transaction, which stays open until the test ends. */
+async function inOpenTransaction(t: TestContext, text: string, values: unknown[]) {
+  const client = await admin.connect();
+  t.after(() => client.release(true));
+  await client.query('BEGIN');
+  await client.query(text, values);
+  return client;
+}
+
+const keyOf = (name: string) => Buffer.from(new Keys('dlock:').of(name).key, 'hex');
+const lockRows = (t: TestContext, names: string[]) =>
+  inOpenTransaction(t, 'SELECT FROM dlock_locks WHERE key = ANY ($1) FOR UPDATE', [
+    names.map(keyOf),
+  ]);
+
+const clients: Record<string, (t: TestContext) => LockStore | Promise<LockStore>> = {
+  'a pool of pg': (t) => new PostgresStore(poolOfTwo(t), options),
+  'postgres.js 3': (t) => new PostgresStore(sqlOfTwo(t), options),
+  'postgres.js 4': (t) => new PostgresStore(sqlOfTwo(t, postgres4 as never), options),
+  async openStore(t) {
+    const store = await openStore(countedUrl, { ...options, maxConnections: 2 });
+    t.after(() => store.close());
+    return store;
+  },
+};
+
+for (const [title, create] of Object.entries(clients)) {
+  // The limits allow for the login of a second connection, and for the confirmation of a commit.
+  describe(`through ${title}`, () => {
+    const connect = async (t: TestContext) => {
+      const store = await create(t);
+      await releaseEach(await tryEach(store, newNames(1)));
+      await settled(store);
+      return store;
+    };
+
+    test('100 locks are taken, refused, extended and released in a few requests', async (t) => {
+      const [store, rival, names] = [await connect(t), await connect(t), newNames(100)];
+      const leases = await inRequests(10, () => tryEach(store, names));
+      assert.equal(leases.length, 100);
+      assert.deepEqual(await inRequests(10, () => tryEach(rival, names)), []);
+      await inRequests(10, () => Promise.all(leases.map((lease) => lease.extend())));
+      await inRequests(10, () => releaseEach(leases));
+      const next = await tryEach(rival, names);
+      assert.ok(leases.every(({ fence }, index) => Number(next[index]?.fence) > Number(fence)));
+      await releaseEach(next);
+    });
+
+    test('acquireAll takes 100 locks in a few requests', async (t) => {
+      const store = await connect(t);
+      await using leases = await inRequests(10, () => acquireAll(store, newNames(100)));
+      assert.ok(leases.held);
+    });
+
+    test('100 readers of one lock take, extend and release it in a few requests', async (t) => {
+      const [store, name] = [await connect(t), randomUUID()];
+      const read = () => acquire(store, name, { limit: Infinity });
+      const leases = await inRequests(10, () => Promise.all(Array.from({ length: 100 }, read)));
+      assert.equal(new Set(leases.map(({ fence }) => fence)).size, 100);
+      await inRequests(10, () => Promise.all(leases.map((lease) => lease.extend())));
+      assert.equal(await tryAcquire(store, name), null);
+      await inRequests(10, () => releaseEach(leases));
+      await using writer = await tryAcquire(store, name);
+      assert.ok(leases.every(({ fence }) => Number(writer?.fence) > Number(fence)));
+    });
+
+    test('a lock that the table rejects fails alone', async (t) => {
+      const [store, names] = [await connect(t), newNames(30)];
+      await admin.query(`ALTER TABLE dlock_locks ADD CHECK (name <> 'dlock:${names[7]}')`);
+      const outcomes = await Promise.allSettled(names.map((name) => tryAcquire(store, name)));
+      const failed = outcomes.flatMap((each, index) => (each.status === 'rejected' ? index : []));
+      assert.deepEqual(failed, [7]);
+      await releaseEach(outcomes.flatMap((each) => Object(each).value ?? []));
+      await settled(store);
+    });
+  });
+}
+
+test('100 new semaphores are taken in a few requests', async (t) => {
+  const store = new PostgresStore(poolOfTwo(t), options);
+  const leases = await inRequests(10, () => tryEach(store, newNames(100), 3));
+  assert.equal(leases.length, 100);
+  await inRequests(10, () => releaseEach(leases));
+});
+
+describe('the other locks of a batch go on', () => {
+  const troubles = {
+    async 'rows that a transaction has locked'(t: TestContext, store: LockStore, names: string[]) {
+      await releaseEach(await tryEach(store, names));
+      return lockRows(t, names);
+    },
+    'rows that a transaction is inserting': (t: TestContext, _store: LockStore, names: string[]) =>
+      inOpenTransaction(t, `INSERT INTO dlock_locks SELECT unnest($1::bytea[]), 'inserted'`, [
+        names.map(keyOf),
+      ]),
+  };
+  for (const [title, block] of Object.entries(troubles)) {
+    for (const limit of [1, 2]) {
+      test(`with a limit of ${limit}, beside ${title}`, async (t) => {
+        const store = new PostgresStore(poolOfTwo(t), options);
+        const blocked = newNames(3);
+        const transaction = await block(t, store, blocked);
+        const waiting = tryEach(store, blocked, limit);
+        const leases = await tryEach(store, newNames(50), limit);
+        await transaction.query('COMMIT');
+        leases.push(...(await waiting));
+        assert.equal(leases.length, 53);
+        await releaseEach(leases);
+      });
+    }
+  }
+
+  test('when they are renewed and released beside locked rows', async (t) => {
+    const [store, names] = [new PostgresStore(poolOfTwo(t), options), newNames(50)];
+    const leases = await tryEach(store, names);
+    const transaction = await lockRows(t, names.slice(0, 10));
+    const extensions = leases.map((lease) => lease.extend());
+    await Promise.all(extensions.slice(10));
+    const releases = leases.map((lease) => lease.release());
+    assert.ok(!(await Promise.all(releases.slice(10))).includes(false));
+    await transaction.query('COMMIT');
+    await Promise.allSettled(extensions);
+    assert.ok(!(await Promise.all(releases)).includes(false));
+  });
+
+  test('as a batch, once the transaction that made it skip them has ended', async (t) => {
+    const [store, names] = [new PostgresStore(poolOfTwo(t), options), newNames(100)];
+    await releaseEach(await tryEach(store, names));
+    const transaction = await lockRows(t, names);
+    const leases = await inRequests(10, async () => {
+      const waiting = tryEach(store, names);
+      const isWaiting = async () =>
+        (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 1;
+      await eventually('the first request waits for its row', isWaiting);
+      await transaction.query('COMMIT');
+      return waiting;
+    });
+    assert.equal(leases.length, 100);
+    await releaseEach(leases);
+  });
+});
+
+test('the grants for callers that have left are released in batches', async (t) => {
+  const [store, names] = [new PostgresStore(poolOfTwo(t), options), newNames(100)];
+  const leaving = new AbortController();
+  await inRequests(30, async () => {
+    const tries = names.map((name) => tryAcquire(store, name, { signal: leaving.signal }));
+    leaving.abort();
+    await Promise.allSettled(tries);
+    await settled(store);
+  });
+  const { rows } = await admin.query('SELECT token FROM dlock_locks WHERE key = ANY ($1)', [
+    names.map(keyOf),
+  ]);
+  assert.deepEqual(rows, Array(100).fill({ token: '' }));
+});
+
+test('releases that arrive one by one wait for a connection as one batch', async (t) => {
+  const pool = poolOfTwo(t);
+  const leases = await tryEach(new PostgresStore(pool, options), newNames(50));
+  const taken = [await pool.connect(), await pool.connect()];
+  const releases = [];
+  for (const lease of leases) {
+    releases.push(lease.release());
+    await new Promise(setImmediate);
+  }
+  const { waitingCount } = pool;
+  for (const client of taken) client.release();
+  assert.ok(waitingCount < 25, `${waitingCount} statements wait in the pool`);
+  assert.ok(!(await Promise.all(releases)).includes(false));
+});
+
+test('the grants of a batch in a leaked transaction do not count', async (t) => {
+  const sql = postgres(server.url, { max: 1 });
+  t.after(() => sql.end());
+  const store = new PostgresStore(sql, options);
+  await sql`BEGIN`;
+  const outcomes = await Promise.allSettled(newNames(10).map((name) => tryAcquire(store, name)));
+  const refusals = outcomes.map((each) => Object(each).reason?.refusal);
+  assert.deepEqual(refusals, Array(10).fill('uncommitted'));
+  await sql`ROLLBACK`;
+  await settled(store);
+});
+
+describe("a client that chooses the tenant's database by the async context gets no batches", () => {
+  const tenant = new AsyncLocalStorage<string>();
+  const urlOf = (name: string) => `${server.url}?options=-c%20search_path%3D${name}`;
+  const byTenant = <Client>(create: (url: string) => Client) => {
+    const clients = new Map(['a', 'b', 'public'].map((name) => [name, create(urlOf(name))]));
+    return () => clients.get(tenant.getStore() ?? 'public') as Client;
+  };
+  const pools = (t: TestContext) => byTenant((url) => poolOfTwo(t, url));
+  const sqls = (t: TestContext) => byTenant((url) => sqlOfTwo(t, postgres, url));
+  const forward = (current: () => object) =>
+    new Proxy(current(), {
+      get(_, key) {
+        const value = Reflect.get(current(), key);
+        return typeof value === 'function' && key !== 'Client' ? value.bind(current()) : value;
+      },
+    });
+  const replace = (client: object, method: string, current: () => object) =>
+    Object.assign(client, {
+      [method]: (...args: unknown[]) => Object(current())[method](...args),
+    });
+  const routers: Record<string, (t: TestContext) => object> = {
+    'a Proxy around pg': (t) => forward(pools(t)),
+    'a replaced query': (t) => replace(poolOfTwo(t), 'query', pools(t)),
+    'a replaced connect': (t) => replace(poolOfTwo(t), 'connect', pools(t)),
+    'a Proxy around postgres.js': (t) => forward(sqls(t)),
+    'a replaced unsafe': (t) => replace(sqlOfTwo(t), 'unsafe', sqls(t)),
+  };
+
+  for (const [title, create] of Object.entries(routers)) {
+    test(title, async (t) => {
+      const store = new PostgresStore(create(t) as Pool, options);
+      const tenants = ['a', 'b'].map((name) => ({ name, locks: newNames(5) }));
+      for (const { name } of tenants) {
+        const table = schema({ table: `${name}.dlock_locks`, ifNotExists: true });
+        await admin.query(`CREATE SCHEMA IF NOT EXISTS ${name}; ${table}`);
+      }
+      const check = async ({ name, locks }: (typeof tenants)[number]) => {
+        const leases = await tryEach(store, locks);
+        const rival = new PostgresStore(admin, { ...options, table: `${name}.dlock_locks` });
+        assert.deepEqual([leases.length, await tryEach(rival, locks)], [5, []]);
+        await releaseEach(leases);
+      };
+      await Promise.all(tenants.map((each) => tenant.run(each.name, check, each)));
+      await settled(store);
+    });
+  }
+});
+
+test('no batch reads the whole table, even if that was empty when the plan was made', async () => {
+  await admin.query(schema('scanned'));
+  const pool = new Pool({ connectionString: server.url, max: 1 });
+  const store = new PostgresStore(pool, { ...options, table: 'scanned' });
+  for (const count of [2, 2, 2, 2, 2, 2, 2, 100, 100, 100]) {
+    for (const limit of [1, 2]) {
+      const leases = await tryEach(store, newNames(count), limit);
+      await Promise.all(leases.map((lease) => lease.extend()));
+      await releaseEach(leases);
+    }
+  }
+  await settled(store);
+  // A session reports its statistics when it ends.
+  await pool.end();
+  const read = async () =>
+    (await admin.query(`SELECT * FROM pg_stat_user_tables WHERE relname = 'scanned'`)).rows[0];
+  await eventually('the statistics are there', async () => (await read()).n_tup_ins === '628');
+  const rowsRead = Number((await read()).seq_tup_read);
+  assert.ok(rowsRead < 100, `scans have read ${rowsRead} rows`);
+});
