@@ -5,8 +5,8 @@ export const loadMutants: readonly Mutant[] = [
   {
     name: 'one attempt too many is in flight',
     file: 'session/load/admission.ts',
-    text: 'this.#inFlight.length < (',
-    replacement: 'this.#inFlight.length <= (',
+    text: 'this.#inFlight.length < this.#limit',
+    replacement: 'this.#inFlight.length <= this.#limit',
   },
   {
     name: 'the repetition of an attempt ignores the limit on attempts',

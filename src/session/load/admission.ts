@@ -83,6 +83,8 @@ export class Admission {
   #answeredAt: Moment = -Infinity;
   /** How many requests were written off since the client has ended one. */
   #writtenOff = 0;
+  /** How many requests were written off, and have not ended. */
+  #hanging = 0;
   /** When the last request was written off, by the monotonic clock. */
   #writtenOffAt = -Infinity;
 
@@ -138,7 +140,13 @@ export class Admission {
   }
 
   get #hasRoom(): boolean {
-    return this.#inFlight.length < (this.#store.maxAttemptsInFlight || 1);
+    return this.#inFlight.length < this.#limit;
+  }
+
+  /** The store still counts the attempts of a batch that was written off, although they no longer take room here. */
+  get #limit(): number {
+    const piggybacked = internalsOf(this.#store).piggybackedAttempts?.() ?? 0;
+    return (this.#store.maxAttemptsInFlight || 1) + Math.max(0, piggybacked - this.#hanging);
   }
 
   /**
@@ -173,6 +181,7 @@ export class Admission {
     const index = this.#inFlight.indexOf(sentAt);
     if (index === 0) this.#inFlight.shift();
     else if (index > 0) this.#inFlight.splice(index, 1);
+    else this.#hanging -= 1;
     this.#isAnswering = isAnswered;
     if (isAnswered) this.#answeredAt = now();
     this.#sendNext();
@@ -183,8 +192,12 @@ export class Admission {
     while ((this.#inFlight[0] ?? Infinity) < oldest) {
       const isFrozen = this.#writtenOff >= mostWrittenOff(this.#store);
       if (isFrozen && this.#writtenOffAt >= oldest) return;
-      this.#writtenOff += 1;
-      this.#writtenOffAt = clock.monotonic();
+      this.#hanging += 1;
+      // A batch counts once, with the write-off that frees its room.
+      if (this.#inFlight.length <= this.#limit) {
+        this.#writtenOff += 1;
+        this.#writtenOffAt = clock.monotonic();
+      }
       this.#makeRoom(Number(this.#inFlight[0]), false);
     }
   }

@@ -133,10 +133,15 @@ const accesses = {
     // The operator `in` would miss a pool behind a Proxy that creates it on first use.
     if (!pool.Client) return accessToSingle(client as SinglePgClient, options);
     const openListener = listenerOfPg(() => new pool.Client(pool.options));
+    // A pool that has closed its idle connections no longer shows that it patches them.
+    let isPlain = true;
     return Object.assign(throughPgPool(pool, options), {
       openListener,
       usesOneDatabase: true,
-      mayBatch: () => isPlainPool(pool),
+      mayBatch() {
+        isPlain &&= isPlainPool(pool);
+        return isPlain;
+      },
     });
   },
   postgres(sql: PostgresJsClient): PostgresAccess {

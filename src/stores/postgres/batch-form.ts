@@ -19,60 +19,78 @@ export const single: Form = {
   statement: ({ steps, main }) => (steps ? `WITH ${steps}\n${main}` : main),
 };
 
-export interface BatchOptions {
-  /** A condition in SQL. Unless it holds, the step `batch` neither locks nor skips rows. */
-  readonly skipsIf?: string;
-}
-
-/** The parameter $1 of a batch. */
-export const requests = 'CAST(CAST($1 AS text) AS jsonb)';
-
 /**
- * The step `batch`, which reads the parameter $1: a JSON array with the values of each request. It has the columns
+ * The step `batched`, which reads the parameter $1: a JSON array with the values of each request. It has the columns
  * `request`, its `position` in the array, and `id`, the key of its lock.
  *
- * If a batch waited for a locked row, that row would hold up all other locks. So this step locks the rows first, and
- * skips the requests whose row another transaction has locked. The statement can then only wait for a row that is being
- * inserted.
+ * It locks the rows in the order of the array. If $3 is `true`, it skips the requests whose row another transaction has
+ * locked. The statement can then only wait for a row that is being inserted.
  *
  * Performance: `isSkipped` is a number, so that the planner expects one request, and uses the index as for a single
  * lock. For a boolean it expects fifty, and prefers to read thousands of rows.
+ *
+ * @param locksRows false for a statement that only reads.
  */
-export function batchStep(table: string, { skipsIf = 'true' }: BatchOptions = {}): string {
-  const row = `FROM ${table} WHERE key = requested.id`;
-  const isLocked = `coalesce((SELECT 0 ${row} FOR UPDATE SKIP LOCKED), (SELECT 1 ${row}), 0)`;
-  const isSkipped = `CASE WHEN ${skipsIf} THEN ${isLocked} ELSE num_nulls(id) END`;
+export function batchStep(table: string, locksRows = true): string {
+  const row = `FROM ${table} AS row WHERE key = requested.id`;
+  const isSkipped = `CASE WHEN ${!locksRows} THEN num_nulls(id)
+    WHEN CAST($3 AS text) = 'true' THEN coalesce((SELECT 0 ${row} FOR UPDATE SKIP LOCKED), (SELECT 1 ${row}), 0)
+    ELSE coalesce((SELECT 0 ${row} FOR UPDATE), 0) END`;
   return `
-batch AS MATERIALIZED (
+batched AS MATERIALIZED (
   SELECT * FROM (
     SELECT value AS request, ordinality - 1 AS position, decode(value ->> 0, 'hex') AS id
-    FROM jsonb_array_elements(${requests}) WITH ORDINALITY OFFSET 0
+    FROM jsonb_array_elements(CAST(CAST($1 AS text) AS jsonb)) WITH ORDINALITY OFFSET 0
   ) AS requested WHERE ${isSkipped} = 0
 )`;
 }
 
 /**
- * The form for a batch. Its parameters are $1, as in {@link batchStep}, and $2, `lock_timeout`.
+ * The form for a batch. Its parameters are $1 and $3, as in {@link batchStep}, and $2, `lock_timeout`.
  *
  * Returns a row for each request that it has not skipped: its `position`; `found`, whether the single statement would
- * have returned a row; and the columns of that row.
+ * have returned a row; and the columns of that row. The join is FULL only because the planner cannot then choose a
+ * nested loop, which would compare each request with each result.
  */
-export function batchForm(table: string, options?: BatchOptions): Form {
+export function batchForm(table: string, locksRows?: boolean): Form {
   return {
-    from: ' FROM batch',
+    from: ' FROM batched',
     key: (column) => `, ${column} AS key`,
-    statement: ({ steps, main }) => `
-WITH ${batchStep(table, options)},${readingRequests(`${steps ? `${steps},` : ''}\ndone AS (${main})`)}
-SELECT CAST(batch.position AS text) AS position, done.key IS NOT NULL AS found, done.*
-FROM batch FULL JOIN done ON done.key = batch.id`,
+    statement: ({ steps, main }) =>
+      withoutRepeatedScans(`
+WITH ${batchStep(table, locksRows)},${readingRequests(`${steps ? `${steps},` : ''}\ndone AS (${main})`)}
+SELECT CAST(batched.position AS text) AS position, done.key IS NOT NULL AS found, done.*
+FROM batched FULL JOIN done ON batched.id = done.key`),
   };
 }
 
-/** Replaces each parameter with the value in `batch.request`, and the last one, `lock_timeout`, with $2. */
+/** Replaces each parameter with the value in `batched.request`, and the last one, `lock_timeout`, with $2. */
 function readingRequests(text: string): string {
   const parameter = /CAST\(\$(\d+) AS text\)/g;
   const last = Math.max(...Array.from(text.matchAll(parameter), ([, number]) => Number(number)));
   return text.replace(parameter, (_, number) =>
-    Number(number) === last ? 'CAST($2 AS text)' : `(batch.request ->> ${number - 1})`,
+    Number(number) === last ? 'CAST($2 AS text)' : `(batched.request ->> ${number - 1})`,
   );
 }
+
+/**
+ * While the table has only a few rows, the planner reads all of them to find a key. A prepared statement keeps that plan
+ * until the table is analysed again. If a burst adds 100,000 rows before that, one batch reads ten million, and times out.
+ *
+ * So each comparison `key = x.id` gets a branch that never runs, but that the planner takes for costly. It then avoids
+ * the plans that make the comparison for each row.
+ */
+export function withoutRepeatedScans(text: string): string {
+  const costly = '(SELECT $1 FROM generate_series(1, 1000) OFFSET 999)';
+  return text.replace(/\bkey = (\w+\.id)\b/g, `key = coalesce($1, ${costly})`);
+}
+
+/**
+ * Returns `plain`: whether the table is neither partitioned nor a view. Only such a table gets batches. While other
+ * processes change a partitioned table, PostgreSQL 12 and 13 miss rows of a batch, and 18.6 can crash.
+ *
+ * Parameter: $1 `lock_timeout`, which it does not need. Without a parameter, postgres.js would pipeline the statement.
+ */
+export const isPlainTable = (table: string) => `
+SELECT relkind = 'r' AND NOT relhassubclass AS plain FROM pg_class
+WHERE oid = CAST('${table}' AS regclass) AND CAST($1 AS text) <> ''`;

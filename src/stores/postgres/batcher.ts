@@ -54,11 +54,12 @@ export class Batcher {
     return this.#pendingRequests - this.#batchesInFlight;
   }
 
-  add(values: string[]): Promise<Rows> {
+  /** Resolves to undefined if the caller must send the request itself. */
+  add(values: string[]): Promise<Rows | undefined> {
     const id = this.#settings.idOf(values);
     if (this.#open?.requests.has(id)) this.#flush();
     const batch = this.#open ?? this.#openBatch();
-    const { promise, resolve, reject } = Promise.withResolvers<Rows>();
+    const { promise, resolve, reject } = Promise.withResolvers<Rows | undefined>();
     const settling =
       <T>(settle: (outcome: T) => void) =>
       (outcome: T) => {

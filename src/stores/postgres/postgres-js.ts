@@ -59,13 +59,13 @@ export function throughPostgresJs(client: PostgresJsClient): Access<PostgresQuer
 /**
  * Whether this is a pool of postgres.js itself, and not a Proxy, a copy, one connection or `Bun.sql`.
  *
- * `unsafe` is an own property, so only its number of parameters shows that it was replaced. A minifier keeps that
- * number. Not handled: a replacement that also has one required parameter.
+ * `unsafe` is an own property, so only its name and its number of parameters show that it was replaced. If a minifier
+ * has renamed it, the client gets no batches.
  */
 export function isPlainSql(sql: PostgresJsClient): boolean {
   if (typeof sql !== 'function' || types.isProxy(sql) || !('largeObject' in sql)) return false;
   const { unsafe }: PostgresJsClient = sql;
-  return unsafe.length === 1 && !types.isProxy(unsafe);
+  return unsafe.name === 'unsafe' && unsafe.length === 1 && !types.isProxy(unsafe);
 }
 
 /** Returns a row if the session is read-only, and has no transaction or other state that the application would miss. */

@@ -1,19 +1,14 @@
 /**
- * Sends a batch so that the trouble of one lock does not spread to the others. It uses one connection at a time, as a
- * single request would.
+ * Sends a batch so that one lock cannot hold up or fail the others. It uses one connection at a time, as a single request
+ * would.
  *
- * A batch skips the requests whose rows are locked:
+ * 1. The first statement skips the requests whose rows are locked, and serves all others.
+ * 2. The second waits for the skipped rows. Usually the batch of another process has them, and is about to commit.
+ * 3. If that wait times out, some row belongs to a long transaction. A third statement serves the requests whose rows
+ *    are free by now. The others get the timeout as their error, and `LockedRows` retries them with a backoff.
  *
- * 1. Process A tries the locks 1 to 100. Its statement locks their rows for a few milliseconds.
- * 2. Process B tries the same locks. Its statement skips all of them.
- * 3. B sends the request for lock 1 alone, which waits for that row until A commits.
- * 4. B sends the other 99 as a batch again.
- *
- * If step 3 times out, the row belongs to a long transaction. The requests that step 4 skips then get the same error,
- * and `LockedRows` retries them with a backoff.
- *
- * One request can also make the server roll back the whole batch, for example by violating a constraint. The batch is
- * then bisected until that request's lock is alone.
+ * One lock can also make the server roll back a whole statement: by violating a constraint, or by a row that an open
+ * transaction has inserted, which cannot be skipped. The batch is then bisected until that lock is alone.
  */
 import { clock } from '../../base/time/clock.js';
 import { booleanColumn, numberOf, type Rows } from './answers.js';
@@ -22,81 +17,117 @@ import { isRowLocked, mayConcernOneRow } from './errors.js';
 export interface BatchRequest {
   /** The parameters of the single statement. The first is the key of the lock. */
   readonly values: string[];
-  resolve(rows: Rows): void;
+  /** @param rows undefined if the request was not sent, and the caller must send it alone. */
+  resolve(rows: Rows | undefined): void;
   reject(error: unknown): void;
 }
 
+export interface RowWait {
+  readonly skipsLockedRows: boolean;
+  /** Default: the wait of a single statement. */
+  readonly maxMs?: number;
+}
+
 export interface BatchTransport {
+  /** Whether the table and the client allow batches. May send a statement to find out. */
+  checkBatching(): Promise<boolean>;
   sendAlone(values: string[]): Promise<Rows>;
   /** Resolves to the rows that `batchForm` describes. */
-  sendTogether(requests: string[][]): Promise<Rows>;
-  /** After this many milliseconds, a batch that fails is no longer bisected. */
+  sendTogether(requests: string[][], rowWait: RowWait): Promise<Rows>;
+  /** After this many milliseconds, a statement that fails is followed by no other. */
   readonly timeout: number;
 }
+
+const waiting: RowWait = { skipsLockedRows: false };
+/** Such a statement only waits for rows that are being inserted. Meanwhile it keeps the rows of its other locks locked. */
+const skipping: RowWait = { skipsLockedRows: true, maxMs: 50 };
+/** The other locks wait for each step of a bisection. */
+const bisecting: RowWait = { skipsLockedRows: true, maxMs: 5 };
 
 /** Settles each request. Never rejects. */
 export async function sendBatch(
   transport: BatchTransport,
   requests: BatchRequest[],
 ): Promise<void> {
-  // Two batches that insert the same rows in different orders would deadlock.
-  requests.sort(({ values: [a = ''] }, { values: [b = ''] }) => Number(a > b) - Number(a < b));
-  await send(transport, requests, clock.monotonic() + transport.timeout);
+  const alone =
+    requests.length > 1 ? await new BatchSender(transport).sendTogether(requests) : requests;
+  for (const { values, resolve, reject } of alone)
+    await transport.sendAlone(values).then(resolve, reject);
 }
 
-/** @param lockTimeout the error with which the last request has given up waiting for its row, if it has. */
-async function send(
-  transport: BatchTransport,
-  requests: BatchRequest[],
-  deadline: number,
-  lockTimeout?: unknown,
-): Promise<unknown> {
-  if (requests.length <= 1) return requests[0] && sendAlone(transport, requests[0]);
-  let skipped: BatchRequest[];
-  try {
-    skipped = await sendTogether(transport, requests);
-  } catch (error) {
-    const half = secondHalfOf(requests);
-    if (half === 0 || !mayConcernOneRow(error) || clock.monotonic() >= deadline)
+/** Each method resolves to the requests that it has not settled. */
+class BatchSender {
+  readonly #transport: BatchTransport;
+  readonly #deadline: number;
+
+  constructor(transport: BatchTransport) {
+    this.#transport = transport;
+    this.#deadline = clock.monotonic() + transport.timeout;
+  }
+
+  async sendTogether(requests: BatchRequest[]): Promise<BatchRequest[]> {
+    try {
+      if (!(await this.#transport.checkBatching())) return returnToCallers(requests);
+    } catch (error) {
       return rejectAll(requests, error);
-    await send(transport, requests.slice(0, half), deadline);
-    return send(transport, requests.slice(half), deadline);
+    }
+    // Two batches that lock or insert the same rows in different orders would deadlock.
+    requests.sort(({ values: [a = ''] }, { values: [b = ''] }) => Number(a > b) - Number(a < b));
+    // The holders of one shared lock have no other lock to hold up.
+    const skipped = secondHalfOf(requests) > 0 ? await this.#skipLockedRows(requests) : requests;
+    return skipped.length > 1 ? this.#waitForRows(skipped) : skipped;
   }
-  if (lockTimeout) return rejectAll(skipped, lockTimeout);
-  const [first, ...others] = skipped;
-  return first && send(transport, others, deadline, await sendAlone(transport, first));
-}
 
-/** Resolves to the error if the wait for the row has timed out. */
-async function sendAlone(transport: BatchTransport, request: BatchRequest): Promise<unknown> {
-  try {
-    return void request.resolve(await transport.sendAlone(request.values));
-  } catch (error) {
-    request.reject(error);
-    return isRowLocked(error) ? error : undefined;
+  async #skipLockedRows(requests: BatchRequest[], rowWait = skipping): Promise<BatchRequest[]> {
+    try {
+      return await this.#send(requests, rowWait);
+    } catch (error) {
+      const half = secondHalfOf(requests);
+      if (half === 0 || !this.#mayGoOn(error)) return rejectAll(requests, error);
+      const skipped = await this.#skipLockedRows(requests.slice(0, half), bisecting);
+      return skipped.concat(await this.#skipLockedRows(requests.slice(half), bisecting));
+    }
+  }
+
+  async #waitForRows(requests: BatchRequest[]): Promise<BatchRequest[]> {
+    try {
+      return await this.#send(requests, waiting);
+    } catch (error) {
+      if (!this.#mayGoOn(error)) return rejectAll(requests, error);
+      const skipped = await this.#skipLockedRows(requests);
+      return isRowLocked(error) ? rejectAll(skipped, error) : skipped;
+    }
+  }
+
+  #mayGoOn(error: unknown): boolean {
+    return mayConcernOneRow(error) && clock.monotonic() < this.#deadline;
+  }
+
+  /** If it rejects, it has settled no request. */
+  async #send(requests: BatchRequest[], rowWait: RowWait): Promise<BatchRequest[]> {
+    const lists = requests.map(({ values }) => values);
+    const rows = await this.#transport.sendTogether(lists, rowWait);
+    const results = new Map(
+      rows.map((row) => [numberOf(row.position), booleanColumn(row.found) ? [row] : []]),
+    );
+    for (const [position, result] of results) requests[position]?.resolve(result);
+    return requests.filter((_, position) => !results.has(position));
   }
 }
 
-/** Resolves to the requests that the statement has skipped. If it rejects, it has settled no request. */
-async function sendTogether(
-  transport: BatchTransport,
-  requests: BatchRequest[],
-): Promise<BatchRequest[]> {
-  const rows = await transport.sendTogether(requests.map(({ values }) => values));
-  const results = new Map(
-    rows.map((row) => [numberOf(row.position), booleanColumn(row.found) ? [row] : []]),
-  );
-  for (const [position, result] of results) requests[position]?.resolve(result);
-  return requests.filter((_, position) => !results.has(position));
-}
-
-/** Where the second half of the locks begins. 0 if all requests are for one shared lock. */
+/** Where the second half of the locks begins in sorted requests. 0 if all are for one lock. */
 function secondHalfOf(requests: BatchRequest[]): number {
   const keys = requests.map(({ values: [key] }) => key);
-  const locks = [...new Set(keys)];
+  const locks = keys.filter((key, index) => key !== keys[index - 1]);
   return keys.indexOf(locks[Math.floor(locks.length / 2)]);
 }
 
-function rejectAll(requests: BatchRequest[], error: unknown): void {
+function returnToCallers(requests: BatchRequest[]): [] {
+  for (const request of requests) request.resolve(undefined);
+  return [];
+}
+
+function rejectAll(requests: BatchRequest[], error: unknown): [] {
   for (const request of requests) request.reject(error);
+  return [];
 }

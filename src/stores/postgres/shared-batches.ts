@@ -1,23 +1,17 @@
 /**
- * The batches for shared locks. All holders of a lock are in one row, and a statement can change a row only once. So
- * unlike `batchForm`, these statements group their requests by lock, and apply them together.
+ * The batches that have several requests for one shared lock. All its holders are in one row, and a statement can change
+ * a row only once. So unlike `batchForm`, these statements group their requests by lock, and apply them together.
  *
  * They have the parameters and the results that `batchForm` describes, and use the steps of queue-statements.ts. They
- * skip the requests that need one of the queue's rarer rules, which are then sent alone.
+ * also skip the requests that need one of the queue's rarer rules, which are then sent alone.
  */
-import { batchStep, requests } from './batch-form.js';
+import { batchStep, withoutRepeatedScans } from './batch-form.js';
 import { change, countOf, live, reserveForFirst } from './queue-statements.js';
 import { configure, milliseconds, notifyUntil, now, ttlIn } from './statements.js';
 import { transactionId } from './transactions.js';
 
 /** The value that is the parameter with this number in the single statement. */
 const parameter = (number: number) => `request ->> ${number - 1}`;
-
-/**
- * A batch for one lock waits for its row, as a single request does. On a busy lock, it would otherwise be skipped again
- * and again. The requests are sorted by their keys.
- */
-const hasSeveralLocks = `(SELECT list -> 0 ->> 0 <> list -> -1 ->> 0 FROM ${requests} AS list)`;
 
 interface SharedBatch {
   /** The number of the parameter with the token. */
@@ -32,8 +26,6 @@ interface SharedBatch {
   readonly decide: string;
   /** Whether the first in the queue gets a reservation if it now fits. */
   readonly reserves?: boolean;
-  /** A further step, with a comma after it. */
-  readonly prepare?: string;
   /** The columns of the result, from `decided` and from the lock's row in `outcome`. */
   readonly result: string;
 }
@@ -44,20 +36,21 @@ interface SharedBatch {
  * 2. `matched` joins each request with its lock: `entry` is that of its token in `holders`, and `size` their number.
  * 3. `decided` says what each request does.
  * 4. `settled` applies the decisions to each lock, and the steps up to `told` write it.
- * 5. `outcome` has `rest`, the milliseconds until the first lease of each lock expires.
+ * 5. `outcome` has `rest`, the milliseconds until the first lease of each lock expires. It lacks a row that a trigger
+ *    or a policy has kept from changing, so the result skips the requests that counted on that change.
  */
 function sharedBatch(table: string, statement: SharedBatch): string {
-  const { token, reads, decide, reserves = false, prepare = '', result } = statement;
-  return `
-WITH ${batchStep(table, { skipsIf: hasSeveralLocks })},${prepare}
+  const { token, reads, decide, reserves = false, result } = statement;
+  return withoutRepeatedScans(`
+WITH ${batchStep(table)},
 asked AS MATERIALIZED (
-  SELECT id, '' AS mine, '' AS place, ${now} AS now, ${configure('$2')} FROM batch GROUP BY id
+  SELECT id, '' AS mine, '' AS place, ${now} AS now, ${configure('$2')} FROM batched GROUP BY id
 ),${live(table)},
 counted AS MATERIALIZED (SELECT live.*, ${countOf('sharers')} AS size FROM live),
 matched AS MATERIALIZED (
-  SELECT batch.*, now, holder, fence, size, ${parameter(token)} AS token,
+  SELECT batched.*, now, holder, fence, size, ${parameter(token)} AS token,
     sharers -> (${parameter(token)}) AS entry${reads ? `, ${reads}` : ''}
-  FROM batch JOIN counted USING (id)
+  FROM batched JOIN counted USING (id)
 ),
 decided AS MATERIALIZED (${decide}),
 settled AS MATERIALIZED (
@@ -81,39 +74,35 @@ outcome AS MATERIALIZED (
   FROM changed
 )
 SELECT CAST(position AS text) AS position, ${result}, (SELECT count(told) FROM told) AS told, ${transactionId}
-FROM decided LEFT JOIN outcome USING (id)`;
+FROM decided LEFT JOIN outcome USING (id) WHERE NOT ok OR outcome.id IS NOT NULL`);
 }
 
 /**
  * The batch for `acquireQueued`, for callers that do not wait. Those with the highest limit come first, so that each
  * refusal is true after the grants.
  *
- * It skips a token that the lock knows, as a holder or from its queue, and all requests for a free lock with a queue.
- * For a new lock it only inserts the row, which the statement itself cannot see yet.
+ * It skips a token that waits for the lock or holds it exclusively, and all requests for a lock that has no row yet, or
+ * is free but has a queue. A holder that repeats its request keeps its fence.
  */
 export function acquireSharedBatch(table: string): string {
   const place = `(${parameter(4)})`;
+  const expiry = `greatest(now + ${ttlIn(table, parameter(5))}, CAST(entry ->> 0 AS float8))`;
+  const rank = 'count(*) FILTER (WHERE entry IS NULL) OVER by_limit';
   return sharedBatch(table, {
     token: 3,
-    prepare: `
-created AS (
-  INSERT INTO ${table} (key, name) SELECT id, min(${parameter(2)}) FROM batch, ${configure('$2')}
-  GROUP BY id ORDER BY id ON CONFLICT (key) DO NOTHING
-),`,
     reads: `closed, places <> '[]' AS has_queue, ${milliseconds(parameter(6))} AS most,
     holder = '>' || ${place} OR jsonb_exists(sharers, '>' || ${place})
       OR places @> jsonb_build_array(jsonb_build_array(${place})) AS has_place`,
     decide: `
-  SELECT *, NOT ok AS refused, jsonb_build_array(now + ${ttlIn(table, parameter(5))}, minted) AS new_entry
+  SELECT *, NOT ok AS refused,
+    jsonb_set(coalesce(entry, jsonb_build_array(0, minted)), '{0}', to_jsonb(${expiry})) AS new_entry
   FROM (
-    SELECT *, NOT closed AND NOT has_queue AND size + row_number() OVER by_limit <= most AS ok,
-      greatest(fence + 1, CAST(now * 1000 AS bigint)) + row_number() OVER by_limit - 1 AS minted
-    FROM matched
-    WHERE entry IS NULL AND holder <> token AND NOT has_place AND (closed OR size > 0 OR NOT has_queue)
+    SELECT *, entry IS NOT NULL OR NOT closed AND NOT has_queue AND size + ${rank} <= most AS ok,
+      greatest(fence + 1, CAST(now * 1000 AS bigint)) + ${rank} - 1 AS minted
+    FROM matched WHERE holder <> token AND NOT has_place AND (closed OR size > 0 OR NOT has_queue)
     WINDOW by_limit AS (PARTITION BY id ORDER BY most DESC, position)
   ) AS ranked`,
-    result:
-      'true AS found, ok AS granted, CAST(minted AS text) AS fence, CAST(rest AS text) AS delay',
+    result: 'true AS found, ok AS granted, new_entry ->> 1 AS fence, CAST(rest AS text) AS delay',
   });
 }
 
@@ -134,14 +123,17 @@ export function extendSharedBatch(table: string): string {
 }
 
 /**
- * The batch for `releaseShared`. Unlike that statement, it also works on a lock with a queue. It reserves the lock for
- * one place at most; a shared grant to that place then reserves it for the next.
+ * The batch for `releaseShared`. Unlike that statement, it also works while the first in the queue wants the lock
+ * exclusively, since only the last release then reserves it. For a place that shares the lock, each release must make a
+ * reservation of its own, or one dead waiter would hold up the rest.
  */
 export function releaseSharedBatch(table: string): string {
   return sharedBatch(table, {
     token: 2,
-    decide:
-      'SELECT *, entry IS NOT NULL AS ok, false AS refused, CAST(NULL AS jsonb) AS new_entry FROM matched',
+    reads: `coalesce(places -> 0 ->> 2, '1') <> '1' AS has_sharing_waiter`,
+    decide: `
+  SELECT *, entry IS NOT NULL AND NOT has_sharing_waiter AS ok, false AS refused, CAST(NULL AS jsonb) AS new_entry
+  FROM matched`,
     reserves: true,
     result: `ok AS found,
   CASE WHEN is_awaited THEN pg_notify(${parameter(3)}, '-1 ' || encode(id, 'hex')) IS NOT NULL END AS woken`,

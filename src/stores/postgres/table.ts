@@ -18,9 +18,9 @@ import {
   rolledBack,
   sqlStateOf,
 } from './errors.js';
-import { type Operation, type OperationName, operations } from './operations.js';
+import { type Operation, type OperationName, operations, type Statement } from './operations.js';
 import { createTable, quotedTable } from './schema.js';
-import { type BatchTransport, sendBatch } from './send-batch.js';
+import { type BatchTransport, type RowWait, sendBatch } from './send-batch.js';
 import { noTimeZone, pass, roundsTimes } from './statements.js';
 import { markTransaction } from './transactions.js';
 
@@ -51,19 +51,18 @@ const sendsPerPause = 50;
  */
 const rowWaitBeside = (waiting: number) => Math.max(25, Math.round(250 / Math.max(1, waiting)));
 
-/** How long a batch of several locks waits for a row that is being inserted. Meanwhile it keeps its other rows locked. */
-const batchRowWaitMs = 50;
-
 export class Table {
   readonly lockedRows: LockedRows;
   readonly #access: Access;
   readonly #name: string;
   /** The time limit for each operation, in milliseconds. */
   readonly #timeout: number;
-  readonly #texts = new Map<Operation['single'], string>();
+  readonly #texts = new Map<Statement, string>();
   readonly #batchers = new Map<Operation, Batcher>();
   /** When a statement was last rolled back after it had been sent many times, by the monotonic clock. */
   #starvedAt = -Infinity;
+  /** Undefined until the first batch has asked. */
+  #isPlainTable: boolean | undefined;
 
   /** @throws TypeError or RangeError for an invalid name. */
   constructor(access: Access, name: string, timeout: number) {
@@ -78,6 +77,10 @@ export class Table {
     return clock.monotonic() < this.#starvedAt + 1_000
       ? 'the server keeps rolling statements back; set the isolation level to read committed'
       : this.lockedRows.obstacle;
+  }
+
+  get mayBatch(): boolean {
+    return this.#isPlainTable !== false && this.#access.mayBatch?.() === true;
   }
 
   /** How many attempts need no connection of their own, since they are in a batch. */
@@ -157,9 +160,8 @@ export class Table {
       if (locker && locker === blocked?.locker) throw blocked.error;
       try {
         // A batch would skip the locked row instead of waiting for it.
-        return await (batcher && !blocked
-          ? batcher.add(values)
-          : this.#sendAlone(operation, values));
+        const rows = batcher && !blocked ? await batcher.add(values) : undefined;
+        return rows ?? (await this.#sendAlone(operation, values));
       } catch (error) {
         blocked = isRowLocked(error) ? { error, locker } : undefined;
         throw error;
@@ -173,21 +175,37 @@ export class Table {
   }
 
   #batcherFor(operation: Operation): Batcher | undefined {
-    const { batch, isAttempt, idOf } = operation;
-    if (!batch || !this.#access.mayBatch?.()) return undefined;
+    const { batch, grouped, isAttempt } = operation;
+    if (!batch || !this.mayBatch) return undefined;
     return this.#batchers.getOrInsertComputed(operation, () => {
       const transport: BatchTransport = {
+        checkBatching: () => this.#checkBatching(),
         sendAlone: (values) => this.#sendAlone(operation, values),
-        sendTogether: (requests) => this.#sendTogether(operation, batch, requests),
+        sendTogether: (requests, rowWait) => {
+          const isGrouped = grouped && new Set(requests.map(([key]) => key)).size < requests.length;
+          return this.#sendTogether(
+            operation,
+            isGrouped ? grouped.batch : batch,
+            requests,
+            rowWait,
+          );
+        },
         timeout: this.#timeout,
       };
       return new Batcher({
-        idOf: idOf ?? (([key = '']) => key),
+        idOf: (values) => (grouped ? `${values[0]}${values[grouped.tokenIndex]}` : `${values[0]}`),
         send: (requests) => sendBatch(transport, requests),
         // An attempt has already waited for its connection, in the core.
         maxInFlight: () => (isAttempt ? Infinity : (this.#access.connections ?? Infinity)),
       });
     });
+  }
+
+  async #checkBatching(): Promise<boolean> {
+    this.#isPlainTable ??= booleanColumn(
+      (await this.#sendAlone(operations.isPlainTable, []))[0]?.plain,
+    );
+    return this.mayBatch;
   }
 
   get #rowWaitMs(): number {
@@ -200,21 +218,19 @@ export class Table {
 
   #sendTogether(
     { isGrant }: Operation,
-    statement: Operation['single'],
+    statement: Statement,
     requests: string[][],
+    { skipsLockedRows, maxMs = Infinity }: RowWait,
   ): Promise<Rows> {
-    const isOneLock = requests.every(([key]) => key === requests[0]?.[0]);
-    const rowWaitMs = Math.min(this.#rowWaitMs, isOneLock ? Infinity : batchRowWaitMs);
-    const values = [JSON.stringify(requests), `${rowWaitMs}`];
     return this.#query(
       statement,
-      values,
+      [JSON.stringify(requests), `${Math.min(this.#rowWaitMs, maxMs)}`, `${skipsLockedRows}`],
       (row) => booleanColumn(row.found) && isGrant?.(row, requests[Number(row.position)] ?? []),
     );
   }
 
   async #query(
-    statement: Operation['single'],
+    statement: Statement,
     values: string[],
     isGrant: (row: Row) => boolean | undefined,
   ): Promise<Rows> {

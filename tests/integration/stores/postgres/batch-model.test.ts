@@ -49,7 +49,7 @@ const tokens = Object.keys(limits) as Token[];
 
 const take = (store: LockStore, lock: string, token: Token, patience?: number) =>
   (store as PostgresStore).acquireShared(lock, token, ttl, limits[token], patience);
-const owner = { label: 'worker', host: 'host', pid: 1, since: 0 };
+const owner = { label: 'worker', since: 0 };
 const verbs = {
   try: take,
   wait: (store: LockStore, lock: string, token: Token) => take(store, lock, token, ttl),

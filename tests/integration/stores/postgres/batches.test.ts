@@ -6,13 +6,14 @@ import { after, describe, type TestContext, test } from 'node:test';
 import { acquire, acquireAll, type Lease, type LockStore, settled, tryAcquire } from 'dlock-js';
 import { openStore } from 'dlock-js/open';
 import { PostgresStore, schema } from 'dlock-js/postgres';
-import { Pool } from 'pg';
+import { Client, Pool, type PoolConfig } from 'pg';
 import postgres from 'postgres';
 import postgres4 from 'postgres4';
 import { Keys } from '../../../../src/stores/postgres/keys.js';
 import { eventually } from '../../../../src/testing/fixture.js';
 import { startCountingProxy } from '../../../support/proxy/counting.js';
 import { postgres as framing } from '../../../support/proxy/databases.js';
+import { startProxy } from '../../../support/proxy/proxy.js';
 import { startPostgres } from '../../../support/servers/postgres.js';
 
 const server = await startPostgres();
@@ -33,8 +34,8 @@ function newNames(length: number): string[] {
   return Array.from({ length }, (_, index) => `${prefix} ${index}`);
 }
 
-function poolOfTwo(t: TestContext, connectionString = countedUrl): Pool {
-  const pool = new Pool({ connectionString, max: 2 });
+function poolOfTwo(t: TestContext, connectionString = countedUrl, more?: PoolConfig): Pool {
+  const pool = new Pool({ connectionString, max: 2, ...more });
   t.after(() => pool.end());
   return pool;
 }
@@ -131,11 +132,9 @@ for (const [title, create] of Object.entries(clients)) {
     test('a lock that the table rejects fails alone', async (t) => {
       const [store, names] = [await connect(t), newNames(30)];
       await admin.query(`ALTER TABLE dlock_locks ADD CHECK (name <> 'dlock:${names[7]}')`);
-      const outcomes = await Promise.allSettled(names.map((name) => tryAcquire(store, name)));
+      const outcomes = await Promise.allSettled(names.map((name) => store.acquire(name, 'a', 1)));
       const failed = outcomes.flatMap((each, index) => (each.status === 'rejected' ? index : []));
       assert.deepEqual(failed, [7]);
-      await releaseEach(outcomes.flatMap((each) => Object(each).value ?? []));
-      await settled(store);
     });
   });
 }
@@ -195,7 +194,7 @@ describe('the other locks of a batch go on', () => {
       const waiting = tryEach(store, names);
       const isWaiting = async () =>
         (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 1;
-      await eventually('the first request waits for its row', isWaiting);
+      await eventually('the batch waits for its rows', isWaiting);
       await transaction.query('COMMIT');
       return waiting;
     });
@@ -249,9 +248,9 @@ test('the grants of a batch in a leaked transaction do not count', async (t) => 
 describe("a client that chooses the tenant's database by the async context gets no batches", () => {
   const tenant = new AsyncLocalStorage<string>();
   const urlOf = (name: string) => `${server.url}?options=-c%20search_path%3D${name}`;
-  const byTenant = <Client>(create: (url: string) => Client) => {
+  const byTenant = <Each>(create: (url: string) => Each) => {
     const clients = new Map(['a', 'b', 'public'].map((name) => [name, create(urlOf(name))]));
-    return () => clients.get(tenant.getStore() ?? 'public') as Client;
+    return () => clients.get(tenant.getStore() ?? 'public') as Each;
   };
   const pools = (t: TestContext) => byTenant((url) => poolOfTwo(t, url));
   const sqls = (t: TestContext) => byTenant((url) => sqlOfTwo(t, postgres, url));
@@ -270,6 +269,16 @@ describe("a client that chooses the tenant's database by the async context gets 
     'a Proxy around pg': (t) => forward(pools(t)),
     'a replaced query': (t) => replace(poolOfTwo(t), 'query', pools(t)),
     'a replaced connect': (t) => replace(poolOfTwo(t), 'connect', pools(t)),
+    'a subclass of Client'(t) {
+      const current = pools(t);
+      class Routing extends Client {}
+      replace(Routing.prototype, 'query', current);
+      return poolOfTwo(t, countedUrl, { Client: Routing });
+    },
+    'a replaced query of each connection'(t) {
+      const current = pools(t);
+      return poolOfTwo(t).on('connect', (client) => replace(client, 'query', current));
+    },
     'a Proxy around postgres.js': (t) => forward(sqls(t)),
     'a replaced unsafe': (t) => replace(sqlOfTwo(t), 'unsafe', sqls(t)),
   };
@@ -294,23 +303,70 @@ describe("a client that chooses the tenant's database by the async context gets 
   }
 });
 
-test('no batch reads the whole table, even if that was empty when the plan was made', async () => {
-  await admin.query(schema('scanned'));
+test('a partitioned table gets no batches', async (t) => {
+  await admin.query(`CREATE TABLE parted (LIKE dlock_locks INCLUDING DEFAULTS INCLUDING INDEXES) PARTITION BY HASH (key);
+    CREATE TABLE part PARTITION OF parted FOR VALUES WITH (MODULUS 1, REMAINDER 0)`);
+  const store = new PostgresStore(poolOfTwo(t), { ...options, table: 'parted' });
+  const leases = await tryEach(store, newNames(10));
+  const { rows } = await admin.query('SELECT DISTINCT CAST(xmin AS text) FROM parted');
+  assert.deepEqual([leases.length, rows.length], [10, 10]);
+  await releaseEach(leases);
+});
+
+test('a batch grants no shared lease that a trigger has kept from being written', async (t) => {
+  await admin.query(`${schema('frozen')};
+    CREATE FUNCTION ignore() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+    CREATE TRIGGER ignored BEFORE UPDATE ON frozen FOR EACH ROW EXECUTE FUNCTION ignore()`);
+  const store = new PostgresStore(poolOfTwo(t), { ...options, table: 'frozen' });
+  const share = (token: string) => store.acquireShared('x', token, 60_000, 3);
+  assert.ok((await share('a')).granted);
+  const outcomes = await Promise.allSettled(['b', 'c'].map(share));
+  assert.ok(!outcomes.some((each) => Object(each).value?.granted));
+});
+
+test('a plan that was made for a tiny table does not read the table for each lock', async () => {
+  await admin.query(`${schema('grown')}; ALTER TABLE grown SET (autovacuum_enabled = false)`);
   const pool = new Pool({ connectionString: server.url, max: 1 });
-  const store = new PostgresStore(pool, { ...options, table: 'scanned' });
-  for (const count of [2, 2, 2, 2, 2, 2, 2, 100, 100, 100]) {
-    for (const limit of [1, 2]) {
-      const leases = await tryEach(store, newNames(count), limit);
-      await Promise.all(leases.map((lease) => lease.extend()));
-      await releaseEach(leases);
-    }
-  }
+  const store = new PostgresStore(pool, { ...options, table: 'grown' });
+  const cycle = async (names: string[]) => {
+    const leases = await tryEach(store, names);
+    await Promise.all(leases.map((lease) => lease.extend()));
+    await releaseEach(leases);
+  };
+  const few = newNames(3);
+  await cycle(few);
+  await admin.query('VACUUM ANALYZE grown');
+  for (let round = 0; round < 10; round++) await cycle(few);
+  await admin.query(`INSERT INTO grown (key, name, ends)
+    SELECT sha256(int4send(n)), 'old', now() FROM generate_series(1, 10000) AS n`);
+  await cycle(newNames(100));
   await settled(store);
   // A session reports its statistics when it ends.
   await pool.end();
   const read = async () =>
-    (await admin.query(`SELECT * FROM pg_stat_user_tables WHERE relname = 'scanned'`)).rows[0];
-  await eventually('the statistics are there', async () => (await read()).n_tup_ins === '628');
+    (await admin.query(`SELECT * FROM pg_stat_user_tables WHERE relname = 'grown'`)).rows[0];
+  await eventually('the statistics are there', async () => (await read()).n_tup_ins === '10103');
   const rowsRead = Number((await read()).seq_tup_read);
-  assert.ok(rowsRead < 100, `scans have read ${rowsRead} rows`);
+  assert.ok(rowsRead < 50_000, `scans have read ${rowsRead} rows`);
+});
+
+test('a batch that hangs frees the room of one attempt when it is written off', async (t) => {
+  await using silent = await startProxy(server.port);
+  const sql = postgres4(`postgres://postgres@127.0.0.1:${silent.port}/postgres`, { max: 2 });
+  t.after(() => sql.end({ timeout: 0 }));
+  const store = new PostgresStore(sql as never, { timeout: 1_000 });
+  await releaseEach(await tryEach(store, newNames(2)));
+  silent.silence();
+  const sent = t.mock.method(store, 'acquire').mock;
+  await Promise.allSettled(newNames(100).map((name) => tryAcquire(store, name)));
+  const tryAnother = () => tryAcquire(store, randomUUID()).catch(() => {});
+  await eventually('the batch is written off', async () => {
+    await tryAnother();
+    return sent.callCount() > 100;
+  });
+  for (let count = 0; count < 20; count++) {
+    void tryAnother();
+    await new Promise(setImmediate);
+  }
+  assert.ok(sent.callCount() < 105, `${sent.callCount()} attempts`);
 });

@@ -29,10 +29,10 @@ const store = create();
 
 test('further columns: the server accepts every statement', async () => {
   const texts = Object.values<Operation>(operations)
-    .flatMap(({ single, batch }) => (batch ? [single, batch] : single))
+    .flatMap(({ single, batch, grouped }) => [single, batch ?? [], grouped?.batch ?? []].flat())
     .concat(pass)
     .map((statement) => statement('dlock_locks'));
-  assert.ok(texts.length >= 26, `${texts.length} statements`);
+  assert.ok(texts.length >= 30, `${texts.length} statements`);
   for (const text of texts) await pool.query(`PREPARE checked AS ${text}; DEALLOCATE checked`);
 });
 
