@@ -23,30 +23,33 @@ export const single: Form = {
  * The step `batched`, which reads the parameter $1: a JSON array with the values of each request. It has the columns
  * `request`, its `position` in the array, and `id`, the key of its lock.
  *
- * It locks the rows in the order of the array. If $3 is `true`, it skips the requests whose row another transaction has
- * locked. The statement can then only wait for a row that is being inserted.
+ * It locks the rows in the order of the array, and waits for each for $2 milliseconds at most. If $3 is `true`, it
+ * skips the requests whose row another transaction has locked. The statement can then only wait for a row that is being
+ * inserted.
  *
  * Performance: `isSkipped` is a number, so that the planner expects one request, and uses the index as for a single
- * lock. For a boolean it expects fifty, and prefers to read thousands of rows.
+ * lock. For a boolean it expects fifty, and prefers to read thousands of rows. $3 is in a subquery, since its value would
+ * otherwise make a custom plan look cheaper, and the server would plan each batch anew.
  *
  * @param locksRows false for a statement that only reads.
  */
 export function batchStep(table: string, locksRows = true): string {
   const row = `FROM ${table} AS row WHERE key = requested.id`;
   const isSkipped = `CASE WHEN ${!locksRows} THEN num_nulls(id)
-    WHEN CAST($3 AS text) = 'true' THEN coalesce((SELECT 0 ${row} FOR UPDATE SKIP LOCKED), (SELECT 1 ${row}), 0)
+    WHEN (SELECT CAST($3 AS text) = 'true') THEN coalesce((SELECT 0 ${row} FOR UPDATE SKIP LOCKED), (SELECT 1 ${row}), 0)
     ELSE coalesce((SELECT 0 ${row} FOR UPDATE), 0) END`;
   return `
 batched AS MATERIALIZED (
   SELECT * FROM (
-    SELECT value AS request, ordinality - 1 AS position, decode(value ->> 0, 'hex') AS id
+    SELECT value AS request, ordinality - 1 AS position, decode(value ->> 0, 'hex') AS id,
+      set_config('lock_timeout', CAST($2 AS text), true) AS row_wait
     FROM jsonb_array_elements(CAST(CAST($1 AS text) AS jsonb)) WITH ORDINALITY OFFSET 0
   ) AS requested WHERE ${isSkipped} = 0
 )`;
 }
 
 /**
- * The form for a batch. Its parameters are $1 and $3, as in {@link batchStep}, and $2, `lock_timeout`.
+ * The form for a batch. Its parameters are those of {@link batchStep}.
  *
  * Returns a row for each request that it has not skipped: its `position`; `found`, whether the single statement would
  * have returned a row; and the columns of that row. The join is FULL only because the planner cannot then choose a
@@ -57,7 +60,7 @@ export function batchForm(table: string, locksRows?: boolean): Form {
     from: ' FROM batched',
     key: (column) => `, ${column} AS key`,
     statement: ({ steps, main }) =>
-      withoutRepeatedScans(`
+      usingIndex(`
 WITH ${batchStep(table, locksRows)},${readingRequests(`${steps ? `${steps},` : ''}\ndone AS (${main})`)}
 SELECT CAST(batched.position AS text) AS position, done.key IS NOT NULL AS found, done.*
 FROM batched FULL JOIN done ON batched.id = done.key`),
@@ -77,12 +80,12 @@ function readingRequests(text: string): string {
  * While the table has only a few rows, the planner reads all of them to find a key. A prepared statement keeps that plan
  * until the table is analysed again. If a burst adds 100,000 rows before that, one batch reads ten million, and times out.
  *
- * So each comparison `key = x.id` gets a branch that never runs, but that the planner takes for costly. It then avoids
- * the plans that make the comparison for each row.
+ * So each condition `key = x.id` gets a filter that is always true. Its second branch never runs, but the planner counts
+ * its cost for each row that it reads, and so takes the index. Not handled: a table that had only one row.
  */
-export function withoutRepeatedScans(text: string): string {
-  const costly = '(SELECT $1 FROM generate_series(1, 1000) OFFSET 999)';
-  return text.replace(/\bkey = (\w+\.id)\b/g, `key = coalesce($1, ${costly})`);
+export function usingIndex(text: string): string {
+  const costly = 'coalesce(key, (SELECT key FROM generate_series(1, 1000) OFFSET 999)) IS NOT NULL';
+  return text.replace(/\bkey = \w+\.id\b/g, `$& AND ${costly}`);
 }
 
 /**

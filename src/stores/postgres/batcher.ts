@@ -1,13 +1,12 @@
 /**
  * With one statement for each lock, a pool of two serves only 100 attempts a second if the server is 10 ms away. So a
- * `Batcher` collects the requests for one statement into batches:
+ * `Batcher` collects the requests of each kind into batches:
  *
  * - The requests of one tick form a batch. A request that stays alone is sent as the single statement.
- * - While `maxInFlight` batches are in flight, the next one stays open. Its requests would otherwise fill the pool's
- *   queue, ahead of renewals.
+ * - While a batch is in flight for each connection, further batches wait here, and stay open for more requests. They
+ *   would otherwise fill the pool's queue, ahead of renewals, which have a `Batcher` of their own.
  *
- * It does not limit attempts. The core's admission does, since it knows which callers have left. A second limit here
- * would stay full behind a statement that hangs.
+ * It does not limit attempts. The core's admission does, since it knows which callers have left.
  */
 import { Context, outsideCallers } from '../../base/context.js';
 import { clock } from '../../base/time/clock.js';
@@ -18,18 +17,17 @@ import type { BatchRequest } from './send-batch.js';
 /** A batch keeps all of its rows locked until it commits, and a broken connection fails all of its requests. */
 export const maxBatchSize = 100;
 
-/** The batches in flight may hang, or wait for a locked row. So the open batch waits only this long for one to end. */
-const maxLingerMs = 50;
-
-interface Settings {
+export interface RequestKind {
+  /** Whether the core's admission counts these requests. */
+  readonly isAttempt: boolean;
   /** Requests with the same id cannot be in one batch. */
   idOf(values: readonly string[]): string;
   /** Settles each request, with one connection at a time. Never rejects. */
   send(requests: BatchRequest[]): Promise<void>;
-  maxInFlight(): number;
 }
 
 interface Batch {
+  readonly kind: RequestKind;
   readonly requests: Map<string, BatchRequest>;
   /** The async context of the first caller. */
   readonly context: Context;
@@ -38,27 +36,33 @@ interface Batch {
 }
 
 export class Batcher {
-  readonly #settings: Settings;
-  /** The batch that a request can still join. */
-  #open: Batch | undefined;
+  readonly #connections: () => number;
+  readonly #maxLingerMs: number;
+  /** The batches that are not sent yet, oldest first. */
+  readonly #queue: Batch[] = [];
+  /** Those of them that a request can still join. */
+  readonly #open = new Map<RequestKind, Batch>();
   #lingerTimer: unknown;
-  #batchesInFlight = 0;
-  #pendingRequests = 0;
+  #inFlight = 0;
+  #piggybacked = 0;
 
-  constructor(settings: Settings) {
-    this.#settings = settings;
+  /** @param maxLingerMs the batches in flight may hang. So if none has been sent for this long, the next one goes anyway. */
+  constructor(connections: () => number, maxLingerMs: number) {
+    this.#connections = connections;
+    this.#maxLingerMs = maxLingerMs;
   }
 
-  /** How many requests piggyback on the connection of another. While a batch is open, this includes the next to join. */
-  get piggybacked(): number {
-    return this.#pendingRequests - this.#batchesInFlight;
+  /** How many attempts share the batch of another. Each open batch of attempts adds one, for the next to join. */
+  get piggybackedAttempts(): number {
+    return this.#piggybacked;
   }
 
   /** Resolves to undefined if the caller must send the request itself. */
-  add(values: string[]): Promise<Rows | undefined> {
-    const id = this.#settings.idOf(values);
-    if (this.#open?.requests.has(id)) this.#flush();
-    const batch = this.#open ?? this.#openBatch();
+  add(kind: RequestKind, values: string[]): Promise<Rows | undefined> {
+    const id = kind.idOf(values);
+    const open = this.#open.get(kind);
+    if (open?.requests.has(id)) this.#close(open);
+    const batch = this.#open.get(kind) ?? this.#openBatch(kind);
     const { promise, resolve, reject } = Promise.withResolvers<Rows | undefined>();
     const settling =
       <T>(settle: (outcome: T) => void) =>
@@ -67,37 +71,51 @@ export class Batcher {
         this.#onSettled(batch);
       };
     batch.requests.set(id, { values, resolve: settling(resolve), reject: settling(reject) });
-    batch.pending += 1;
-    this.#pendingRequests += 1;
-    if (batch.pending === maxBatchSize) this.#flush();
+    if (kind.isAttempt) this.#piggybacked += 1;
+    if (++batch.pending === maxBatchSize) this.#close(batch);
     return promise;
   }
 
-  #openBatch(): Batch {
-    this.#open = { requests: new Map(), context: new Context('dlock.Batch'), pending: 0 };
-    nextTick(this.#flushOrLinger);
-    return this.#open;
+  #openBatch(kind: RequestKind): Batch {
+    const batch = { kind, requests: new Map(), context: new Context('dlock.Batch'), pending: 0 };
+    this.#open.set(kind, batch);
+    if (this.#queue.push(batch) === 1) nextTick(this.#drain);
+    return batch;
+  }
+
+  #close({ kind }: Batch): void {
+    this.#open.delete(kind);
+    if (kind.isAttempt) this.#piggybacked -= 1;
   }
 
   #onSettled(batch: Batch): void {
-    this.#pendingRequests -= 1;
-    if (--batch.pending > 0) return;
-    this.#batchesInFlight -= 1;
-    if (this.#open) nextTick(this.#flushOrLinger);
+    if (--batch.pending > 0) {
+      if (batch.kind.isAttempt) this.#piggybacked -= 1;
+      return;
+    }
+    this.#inFlight -= 1;
+    if (this.#queue.length > 0) nextTick(this.#drain);
   }
 
-  readonly #flushOrLinger = (): void => {
-    if (!this.#open) return;
-    if (this.#batchesInFlight < this.#settings.maxInFlight()) this.#flush();
-    else this.#lingerTimer ??= clock.setTimer(this.#flush, maxLingerMs, 'idle');
+  readonly #drain = (): void => {
+    while (this.#queue.length > 0 && this.#inFlight < this.#connections()) this.#sendFirst();
+    if (this.#queue.length === 0) return;
+    this.#lingerTimer ??= clock.setTimer(this.#onStall, this.#maxLingerMs, 'idle');
   };
 
-  readonly #flush = (): void => {
-    const { requests, context } = this.#open as Batch;
-    if (this.#lingerTimer !== undefined) clock.clearTimer(this.#lingerTimer);
-    this.#open = this.#lingerTimer = undefined;
-    this.#batchesInFlight += 1;
-    const send = () => this.#settings.send([...requests.values()]);
-    void (requests.size === 1 ? context.runInAsyncScope(send) : outsideCallers(send));
+  readonly #onStall = (): void => {
+    this.#sendFirst();
+    this.#drain();
   };
+
+  #sendFirst(): void {
+    if (this.#lingerTimer !== undefined) clock.clearTimer(this.#lingerTimer);
+    this.#lingerTimer = undefined;
+    const batch = this.#queue.shift() as Batch;
+    const { kind, requests, context } = batch;
+    if (this.#open.get(kind) === batch) this.#close(batch);
+    this.#inFlight += 1;
+    const send = () => kind.send([...requests.values()]);
+    void (requests.size === 1 ? context.runInAsyncScope(send) : outsideCallers(send));
+  }
 }

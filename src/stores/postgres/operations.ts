@@ -26,6 +26,7 @@ export interface Operation {
   readonly grouped?: { readonly batch: Statement; readonly tokenIndex: number };
   /** Whether the statement is part of an attempt, which the core's admission counts. */
   readonly isAttempt?: boolean;
+  readonly isRenewal?: boolean;
   /** Whether a row says that a lease has begun or was lengthened. Absent if the statement cannot do that. */
   readonly isGrant?: (row: Row, values: readonly string[]) => boolean;
 }
@@ -44,7 +45,11 @@ const queuedAttempt = {
   isAttempt: true,
   isGrant: (row: Row) => booleanColumn(row.granted),
 };
-const extension = { ...inBothForms(extend), isGrant: (row: Row) => booleanColumn(row.ours) };
+const extension = {
+  ...inBothForms(extend),
+  isRenewal: true,
+  isGrant: (row: Row) => booleanColumn(row.ours),
+};
 
 export const operations = {
   acquire: {

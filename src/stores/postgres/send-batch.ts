@@ -24,7 +24,7 @@ export interface BatchRequest {
 
 export interface RowWait {
   readonly skipsLockedRows: boolean;
-  /** Default: the wait of a single statement. */
+  /** For each row. Default: the wait of a single statement. */
   readonly maxMs?: number;
 }
 

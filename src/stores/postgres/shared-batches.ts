@@ -5,7 +5,7 @@
  * They have the parameters and the results that `batchForm` describes, and use the steps of queue-statements.ts. They
  * also skip the requests that need one of the queue's rarer rules, which are then sent alone.
  */
-import { batchStep, withoutRepeatedScans } from './batch-form.js';
+import { batchStep, usingIndex } from './batch-form.js';
 import { change, countOf, live, reserveForFirst } from './queue-statements.js';
 import { configure, milliseconds, notifyUntil, now, ttlIn } from './statements.js';
 import { transactionId } from './transactions.js';
@@ -41,7 +41,7 @@ interface SharedBatch {
  */
 function sharedBatch(table: string, statement: SharedBatch): string {
   const { token, reads, decide, reserves = false, result } = statement;
-  return withoutRepeatedScans(`
+  return usingIndex(`
 WITH ${batchStep(table)},
 asked AS MATERIALIZED (
   SELECT id, '' AS mine, '' AS place, ${now} AS now, ${configure('$2')} FROM batched GROUP BY id

@@ -4,6 +4,7 @@ import { describe, test } from 'node:test';
 import { acquire, tryAcquire } from 'dlock-js';
 import { createConnection } from 'mysql2/promise';
 import { Client } from 'pg';
+import { internalsOf } from '../../../src/base/internals.js';
 import { everyStore, open } from '../../support/every-store.js';
 
 const times = <T>(count: number, call: (index: number) => T) =>
@@ -24,7 +25,8 @@ describe('under load', { concurrency: 2 }, () => {
       assert.ok(sent.callCount() <= 100, `${sent.callCount()} requests`);
 
       sent.resetCalls();
-      const room = Number(store.maxAttemptsInFlight);
+      const { mostTogether } = internalsOf(store);
+      const room = Number(store.maxAttemptsInFlight) * (mostTogether?.batchSize ?? 1);
       const extended = t.mock.method(store, 'extend').mock;
       const attempts = times(room + 20, (index) => tryAcquire(store, `${index}`, { renew: false }));
       const renewal = lease.extend();

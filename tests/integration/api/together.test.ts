@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { acquire, acquireAll, type LockStore, settled } from 'dlock-js';
 import { eventually, isFree } from '../../../src/testing/fixture.js';
-import { everyStore, open, stores } from '../../support/every-store.js';
+import { everyStore, open } from '../../support/every-store.js';
 
 const upTo = (length: number) => Array.from({ length }, (_, index) => index);
 /** Long enough for a busy machine. */
@@ -80,23 +80,18 @@ for (const entry of everyStore) {
       }
 
       if (!entry.canShare) return;
-      // The quorum has a member on PostgreSQL.
-      const isSerial = entry === stores.postgres || entry === stores.quorum;
-      await t.test(
-        `readers ask ${isSerial ? 'in turn' : 'together'}, and a writer follows them`,
-        async (t) => {
-          const most = mostAtOnce(t, store, 'acquireShared');
-          const served: number[] = [];
-          const read = (index: number) =>
-            acquire(store, 'page', { limit: Infinity }).finally(() => served.push(index));
-          const readers = await Promise.all(upTo(40).map(read));
-          assert.deepEqual(served, upTo(40));
-          assert.equal(most() === 1, isSerial, `${most()} at once`);
-          assert.equal(await isFree(other, 'page'), false);
-          await Promise.all(readers.map((lease) => lease.release()));
-          await (await acquire(other, 'page', { wait: 30_000 })).release();
-        },
-      );
+      await t.test('readers ask together, and a writer follows them', async (t) => {
+        const most = mostAtOnce(t, store, 'acquireShared');
+        const served: number[] = [];
+        const read = (index: number) =>
+          acquire(store, 'page', { limit: Infinity }).finally(() => served.push(index));
+        const readers = await Promise.all(upTo(40).map(read));
+        assert.deepEqual(served, upTo(40));
+        assert.ok(most() > 1);
+        assert.equal(await isFree(other, 'page'), false);
+        await Promise.all(readers.map((lease) => lease.release()));
+        await (await acquire(other, 'page', { wait: 30_000 })).release();
+      });
     });
   });
 }

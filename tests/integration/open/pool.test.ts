@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { after, describe, type TestContext, test } from 'node:test';
 import { acquire, type LockStore, locked } from 'dlock-js';
 import { type OpenStoreOptions, openStore } from 'dlock-js/open';
+import { internalsOf } from '../../../src/base/internals.js';
 import { eventually } from '../../../src/testing/fixture.js';
 import { openDatabase } from '../../support/mysql.js';
 import { passOnAfter, startProxy } from '../../support/proxy/proxy.js';
@@ -48,7 +49,7 @@ async function counted(t: TestContext, direct: string, options?: OpenStoreOption
   return { store, count };
 }
 
-/** Thirty callers take one lock after the other. Rejects if any request fails. */
+/** Callers take one lock after the other, enough of them to fill ten batches. Rejects if any request fails. */
 async function loadUntil(store: LockStore, isOver: () => boolean): Promise<void> {
   const end = performance.now() + 60_000;
   const caller = async () => {
@@ -57,7 +58,8 @@ async function loadUntil(store: LockStore, isOver: () => boolean): Promise<void>
       assert.equal(await lease.release(), true);
     }
   };
-  await Promise.all(Array.from({ length: 30 }, caller));
+  const length = 10 * (internalsOf(store).mostTogether?.batchSize ?? 3);
+  await Promise.all(Array.from({ length }, caller));
 }
 
 const works = (store: LockStore) => () =>

@@ -78,6 +78,9 @@ const lockRows = (t: TestContext, names: string[]) =>
     names.map(keyOf),
   ]);
 
+const isOneWaiting = async () =>
+  (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 1;
+
 const clients: Record<string, (t: TestContext) => LockStore | Promise<LockStore>> = {
   'a pool of pg': (t) => new PostgresStore(poolOfTwo(t), options),
   'postgres.js 3': (t) => new PostgresStore(sqlOfTwo(t), options),
@@ -186,15 +189,30 @@ describe('the other locks of a batch go on', () => {
     assert.ok(!(await Promise.all(releases)).includes(false));
   });
 
+  for (const [title, names] of [
+    ['two locks', newNames(2)],
+    ['two readers', Array(2).fill(randomUUID())],
+  ] as const) {
+    test(`while the releases of ${title} wait for their rows, on the only connection`, async (t) => {
+      const store = new PostgresStore(poolOfTwo(t, countedUrl, { max: 1 }), options);
+      const leases = await tryEach(store, names, 2);
+      await using other = await acquire(store, randomUUID());
+      const transaction = await lockRows(t, names);
+      const released = releaseEach(leases);
+      await eventually('the batch waits for its rows', isOneWaiting);
+      await other.extend();
+      await transaction.query('COMMIT');
+      await released;
+    });
+  }
+
   test('as a batch, once the transaction that made it skip them has ended', async (t) => {
     const [store, names] = [new PostgresStore(poolOfTwo(t), options), newNames(100)];
     await releaseEach(await tryEach(store, names));
     const transaction = await lockRows(t, names);
     const leases = await inRequests(10, async () => {
       const waiting = tryEach(store, names);
-      const isWaiting = async () =>
-        (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 1;
-      await eventually('the batch waits for its rows', isWaiting);
+      await eventually('the batch waits for its rows', isOneWaiting);
       await transaction.query('COMMIT');
       return waiting;
     });
@@ -218,9 +236,13 @@ test('the grants for callers that have left are released in batches', async (t) 
   assert.deepEqual(rows, Array(100).fill({ token: '' }));
 });
 
-test('releases that arrive one by one wait for a connection as one batch', async (t) => {
+test("requests that arrive one by one wait as batches, and not in the pool's queue", async (t) => {
   const pool = poolOfTwo(t);
-  const leases = await tryEach(new PostgresStore(pool, options), newNames(50));
+  const store = new PostgresStore(pool, options);
+  const leases = [
+    ...(await tryEach(store, newNames(25))),
+    ...(await tryEach(store, newNames(25), 2)),
+  ];
   const taken = [await pool.connect(), await pool.connect()];
   const releases = [];
   for (const lease of leases) {
@@ -229,7 +251,7 @@ test('releases that arrive one by one wait for a connection as one batch', async
   }
   const { waitingCount } = pool;
   for (const client of taken) client.release();
-  assert.ok(waitingCount < 25, `${waitingCount} statements wait in the pool`);
+  assert.ok(waitingCount < 10, `${waitingCount} statements wait in the pool`);
   assert.ok(!(await Promise.all(releases)).includes(false));
 });
 
@@ -324,9 +346,10 @@ test('a batch grants no shared lease that a trigger has kept from being written'
   assert.ok(!outcomes.some((each) => Object(each).value?.granted));
 });
 
-test('a plan that was made for a tiny table does not read the table for each lock', async () => {
+test('a plan that was made for a tiny table still uses the index', async () => {
   await admin.query(`${schema('grown')}; ALTER TABLE grown SET (autovacuum_enabled = false)`);
-  const pool = new Pool({ connectionString: server.url, max: 1 });
+  const connectionString = `${server.url}?options=-c%20plan_cache_mode%3Dforce_generic_plan`;
+  const pool = new Pool({ connectionString, max: 1 });
   const store = new PostgresStore(pool, { ...options, table: 'grown' });
   const cycle = async (names: string[]) => {
     const leases = await tryEach(store, names);
@@ -347,7 +370,7 @@ test('a plan that was made for a tiny table does not read the table for each loc
     (await admin.query(`SELECT * FROM pg_stat_user_tables WHERE relname = 'grown'`)).rows[0];
   await eventually('the statistics are there', async () => (await read()).n_tup_ins === '10103');
   const rowsRead = Number((await read()).seq_tup_read);
-  assert.ok(rowsRead < 50_000, `scans have read ${rowsRead} rows`);
+  assert.ok(rowsRead < 1_000, `scans have read ${rowsRead} rows`);
 });
 
 test('a batch that hangs frees the room of one attempt when it is written off', async (t) => {

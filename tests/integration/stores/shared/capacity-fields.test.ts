@@ -100,10 +100,11 @@ test('mariadb: half of the idle connections are used together', async (t) => {
   assert.equal(namesTogether(store), 4);
 });
 
-test('pg: half of the idle connections are used together, or four if the pool keeps none', async () => {
+test('pg: without batches, half of the idle connections are used together, or four if the pool keeps none', async () => {
   await using database = await openSchema();
   const { pool } = database;
-  const store = new PostgresStore(pool);
+  assert.equal(namesTogether(new PostgresStore(pool)), 100);
+  const store = new PostgresStore(new Proxy(pool, {}));
   for (const client of await ten(() => pool.connect())) client.release();
   assert.equal(namesTogether(store), 5);
   const query = pool.query('SELECT 1');
