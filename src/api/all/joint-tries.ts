@@ -56,7 +56,7 @@ export class JointTries {
   }
 
   /**
-   * Chains tries behind the attempt on the first lock, if that has just been sent. If that lock was refused last time, the
+   * Chains tries behind the attempt on the first lock, if that has just been sent. If that lock has just been refused, the
    * chain waits for its grant: a process that polls for held locks would otherwise send a request for each name each time.
    */
   sendBehind(first: Claim): void {

@@ -2,6 +2,7 @@
  * Limits the attempts that are sent together: the bursts of shared locks, and the joint tries of `acquireAll`. All
  * groups on a store share these limits, or one lock would starve the others.
  */
+import { outsideCallers } from '../../base/context.js';
 import { internalsOf } from '../../base/internals.js';
 import { clock, type Moment, now } from '../../base/time/clock.js';
 import type { LockStore, MostTogether } from '../../store.js';
@@ -18,8 +19,8 @@ const growthLife = 1_000;
 const longestDelay = 40;
 /** For how many milliseconds `pauseChains` lasts. */
 const chainPause = 10_000;
-
-const maxRefusedNames = 1_000;
+/** For how long `wasRefused` remembers a refusal at most. */
+const refusalMemoryMs = 10_000;
 
 const unlimited: MostTogether = { oneLock: Infinity, severalLocks: Infinity };
 
@@ -46,6 +47,7 @@ export class GroupLimits {
   #behindAt: Moment = -Infinity;
   #chainsPausedAt = -Infinity;
   readonly #refusedFirstLocks = new Set<string>();
+  #forgetTimer: unknown;
 
   constructor(store: LockStore, admission: Admission) {
     this.#store = store;
@@ -87,13 +89,17 @@ export class GroupLimits {
   /** Records the response for the first lock of a call that takes several. */
   recordFirstLock(name: string, isGranted: boolean): void {
     const refused = this.#refusedFirstLocks;
-    refused.delete(name);
-    if (isGranted) return;
-    if (refused.size === maxRefusedNames) refused.clear();
-    refused.add(name);
+    if (isGranted) refused.delete(name);
+    else refused.add(name);
+    if (refused.size === 0 || this.#forgetTimer !== undefined) return;
+    const forget = () => {
+      refused.clear();
+      this.#forgetTimer = undefined;
+    };
+    this.#forgetTimer = outsideCallers(() => clock.setTimer(forget, refusalMemoryMs, 'idle'));
   }
 
-  /** Whether the last such call that began with this lock was refused there. */
+  /** Whether the last such call that began with this lock has just been refused there. */
   wasRefused(name: string): boolean {
     return this.#refusedFirstLocks.has(name);
   }

@@ -34,7 +34,7 @@ const pending = () => names - served - failures.length;
 
 async function overload(): Promise<void> {
   while (failures.length === 0) {
-    call(600);
+    call(450);
     await clock.advance(10 * roundTrip);
   }
 }

@@ -22,6 +22,7 @@ import { Client, Pool } from 'pg';
 import postgres3 from 'postgres';
 import postgres4 from 'postgres4';
 import * as redis6 from 'redis';
+import { runExclusive } from '../../../../src/stores/shared/keyed-mutex.js';
 import { openGlide } from '../../../support/glide.js';
 import { localConfig } from '../../../support/servers/dynamodb.js';
 import { allIoredis, allNodeRedis, nodeRedis5And6 } from './redis-libraries.js';
@@ -118,7 +119,9 @@ function overSql(client: SqlClient, store: LockStore): SharedClient {
 async function overPostgres(client: SqlClient, given: unknown = client): Promise<SharedClient> {
   await client.query('DROP TABLE IF EXISTS dlock_locks');
   await client.query(schema());
-  return overSql(client, new PostgresStore(given as Pool, patient));
+  const shared = overSql(client, new PostgresStore(given as Pool, patient));
+  // A batch lets in a hundred readers at once, whose own requests would then open all connections.
+  return { ...shared, request: () => runExclusive(client, shared.request) };
 }
 
 async function overMysql(client: SqlClient, given: unknown = client): Promise<SharedClient> {
