@@ -83,8 +83,8 @@ export class Admission {
   #answeredAt: Moment = -Infinity;
   /** How many requests were written off since the client has ended one. */
   #writtenOff = 0;
-  /** How many requests were written off, and have not ended. */
-  #hanging = 0;
+  /** The requests that were sent before this time are written off. By the monotonic clock. */
+  #writtenOffBefore = -Infinity;
   /** When the last request was written off, by the monotonic clock. */
   #writtenOffAt = -Infinity;
 
@@ -143,10 +143,9 @@ export class Admission {
     return this.#inFlight.length < this.#limit;
   }
 
-  /** The store still counts the attempts of a batch that was written off, although they no longer take room here. */
   get #limit(): number {
-    const piggybacked = internalsOf(this.#store).piggybackedAttempts?.() ?? 0;
-    return (this.#store.maxAttemptsInFlight || 1) + Math.max(0, piggybacked - this.#hanging);
+    const piggybacked = internalsOf(this.#store).piggybackedAttempts?.(this.#writtenOffBefore) ?? 0;
+    return (this.#store.maxAttemptsInFlight || 1) + piggybacked;
   }
 
   /**
@@ -181,7 +180,6 @@ export class Admission {
     const index = this.#inFlight.indexOf(sentAt);
     if (index === 0) this.#inFlight.shift();
     else if (index > 0) this.#inFlight.splice(index, 1);
-    else this.#hanging -= 1;
     this.#isAnswering = isAnswered;
     if (isAnswered) this.#answeredAt = now();
     this.#sendNext();
@@ -192,7 +190,7 @@ export class Admission {
     while ((this.#inFlight[0] ?? Infinity) < oldest) {
       const isFrozen = this.#writtenOff >= mostWrittenOff(this.#store);
       if (isFrozen && this.#writtenOffAt >= oldest) return;
-      this.#hanging += 1;
+      this.#writtenOffBefore = Math.max(this.#writtenOffBefore, oldest);
       // A batch counts once, with the write-off that frees its room.
       if (this.#inFlight.length <= this.#limit) {
         this.#writtenOff += 1;

@@ -3,7 +3,7 @@
  * `Batcher` collects the requests of each kind into batches:
  *
  * - The requests of one tick form a batch. A request that stays alone is sent as the single statement.
- * - While a batch is in flight for each connection, further batches wait here, and stay open for more requests. They
+ * - While a batch is in flight for each connection, further batches wait here, where more requests join them. They
  *   would otherwise fill the pool's queue, ahead of renewals, which have a `Batcher` of their own.
  *
  * It does not limit attempts. The core's admission does, since it knows which callers have left.
@@ -31,37 +31,50 @@ interface Batch {
   readonly requests: Map<string, BatchRequest>;
   /** The async context of the first caller. */
   readonly context: Context;
+  /** When the first and the last request joined, by the monotonic clock. */
+  readonly openedAt: number;
+  joinedAt: number;
   /** How many requests have no result yet. */
   pending: number;
 }
 
+interface Settings {
+  connections(): number;
+  /** The batches in flight may hang. So if none has been sent for this long, the next one goes anyway. */
+  readonly maxLingerMs: number;
+  /** A batch fails if all its requests have waited for this many milliseconds, since their callers have left. */
+  readonly timeout: number;
+}
+
 export class Batcher {
-  readonly #connections: () => number;
-  readonly #maxLingerMs: number;
+  readonly #settings: Settings;
   /** The batches that are not sent yet, oldest first. */
   readonly #queue: Batch[] = [];
   /** Those of them that a request can still join. */
   readonly #open = new Map<RequestKind, Batch>();
+  /** The batches of attempts that have not ended. */
+  readonly #attempts = new Set<Batch>();
   #lingerTimer: unknown;
+  /** Whether the queue waits for a connection. Otherwise only a blocked event loop has delayed it. */
+  #isHeldBack = false;
   #inFlight = 0;
-  #piggybacked = 0;
 
-  /** @param maxLingerMs the batches in flight may hang. So if none has been sent for this long, the next one goes anyway. */
-  constructor(connections: () => number, maxLingerMs: number) {
-    this.#connections = connections;
-    this.#maxLingerMs = maxLingerMs;
+  constructor(settings: Settings) {
+    this.#settings = settings;
   }
 
-  /** How many attempts share the batch of another. Each open batch of attempts adds one, for the next to join. */
-  get piggybackedAttempts(): number {
-    return this.#piggybacked;
+  /** See `StoreInternals`. */
+  piggybackedAttempts(since: number): number {
+    let count = 0;
+    for (const batch of this.#attempts)
+      if (batch.openedAt >= since) count += batch.pending - (this.#isOpen(batch) ? 0 : 1);
+    return count;
   }
 
   /** Resolves to undefined if the caller must send the request itself. */
   add(kind: RequestKind, values: string[]): Promise<Rows | undefined> {
     const id = kind.idOf(values);
-    const open = this.#open.get(kind);
-    if (open?.requests.has(id)) this.#close(open);
+    if (this.#open.get(kind)?.requests.has(id)) this.#open.delete(kind);
     const batch = this.#open.get(kind) ?? this.#openBatch(kind);
     const { promise, resolve, reject } = Promise.withResolvers<Rows | undefined>();
     const settling =
@@ -71,36 +84,42 @@ export class Batcher {
         this.#onSettled(batch);
       };
     batch.requests.set(id, { values, resolve: settling(resolve), reject: settling(reject) });
-    if (kind.isAttempt) this.#piggybacked += 1;
-    if (++batch.pending === maxBatchSize) this.#close(batch);
+    batch.joinedAt = clock.monotonic();
+    if (++batch.pending === maxBatchSize) this.#open.delete(kind);
     return promise;
   }
 
   #openBatch(kind: RequestKind): Batch {
-    const batch = { kind, requests: new Map(), context: new Context('dlock.Batch'), pending: 0 };
+    const [openedAt, context] = [clock.monotonic(), new Context('dlock.Batch')];
+    const batch = { kind, requests: new Map(), context, openedAt, joinedAt: openedAt, pending: 0 };
     this.#open.set(kind, batch);
+    if (kind.isAttempt) this.#attempts.add(batch);
     if (this.#queue.push(batch) === 1) nextTick(this.#drain);
     return batch;
   }
 
-  #close({ kind }: Batch): void {
-    this.#open.delete(kind);
-    if (kind.isAttempt) this.#piggybacked -= 1;
+  #isOpen(batch: Batch): boolean {
+    return this.#open.get(batch.kind) === batch;
   }
 
   #onSettled(batch: Batch): void {
-    if (--batch.pending > 0) {
-      if (batch.kind.isAttempt) this.#piggybacked -= 1;
-      return;
-    }
+    if (--batch.pending > 0) return;
+    this.#attempts.delete(batch);
     this.#inFlight -= 1;
     if (this.#queue.length > 0) nextTick(this.#drain);
   }
 
   readonly #drain = (): void => {
-    while (this.#queue.length > 0 && this.#inFlight < this.#connections()) this.#sendFirst();
-    if (this.#queue.length === 0) return;
-    this.#lingerTimer ??= clock.setTimer(this.#onStall, this.#maxLingerMs, 'idle');
+    const { connections, maxLingerMs } = this.#settings;
+    for (let [first] = this.#queue; first; [first] = this.#queue) {
+      if (this.#inFlight >= connections() && !this.#hasTimedOut(first)) {
+        this.#isHeldBack = true;
+        this.#lingerTimer ??= clock.setTimer(this.#onStall, maxLingerMs, 'idle');
+        return;
+      }
+      this.#sendFirst();
+    }
+    this.#isHeldBack = false;
   };
 
   readonly #onStall = (): void => {
@@ -108,13 +127,22 @@ export class Batcher {
     this.#drain();
   };
 
+  #hasTimedOut({ joinedAt }: Batch): boolean {
+    return this.#isHeldBack && clock.monotonic() > joinedAt + this.#settings.timeout;
+  }
+
   #sendFirst(): void {
     if (this.#lingerTimer !== undefined) clock.clearTimer(this.#lingerTimer);
     this.#lingerTimer = undefined;
     const batch = this.#queue.shift() as Batch;
     const { kind, requests, context } = batch;
-    if (this.#open.get(kind) === batch) this.#close(batch);
+    if (this.#isOpen(batch)) this.#open.delete(kind);
     this.#inFlight += 1;
+    if (this.#hasTimedOut(batch)) {
+      const error = new Error(`no connection within ${this.#settings.timeout} ms`);
+      for (const request of requests.values()) request.reject(error);
+      return;
+    }
     const send = () => kind.send([...requests.values()]);
     void (requests.size === 1 ? context.runInAsyncScope(send) : outsideCallers(send));
   }

@@ -6,7 +6,10 @@ import { Batcher, type RequestKind } from './batcher.js';
 import { type Operation, operations, type Statement } from './operations.js';
 import { type BatchTransport, type RowWait, sendBatch } from './send-batch.js';
 
-export type Access = Pick<PostgresAccess, 'query' | 'commitGuard' | 'connections' | 'mayBatch'>;
+export type Access = Pick<
+  PostgresAccess,
+  'query' | 'commitGuard' | 'connections' | 'openConnections' | 'mayBatch'
+>;
 
 interface Settings {
   /** The name of the table, in quotation marks. */
@@ -35,17 +38,19 @@ export class Sender {
   constructor(access: Access, settings: Settings) {
     this.#access = access;
     this.#settings = settings;
-    const connections = () => access.connections ?? Infinity;
-    this.#renewals = new Batcher(connections, maxRenewalLingerMs);
-    this.#others = new Batcher(connections, maxLingerMs);
+    const { timeout } = settings;
+    const connections = () =>
+      Math.max(access.connections ?? Infinity, access.openConnections?.() ?? 0);
+    this.#renewals = new Batcher({ connections, timeout, maxLingerMs: maxRenewalLingerMs });
+    this.#others = new Batcher({ connections, timeout, maxLingerMs });
   }
 
   get mayBatch(): boolean {
     return this.#isPlainTable !== false && this.#access.mayBatch?.() === true;
   }
 
-  get piggybackedAttempts(): number {
-    return this.#others.piggybackedAttempts;
+  piggybackedAttempts(since: number): number {
+    return this.#others.piggybackedAttempts(since);
   }
 
   /** Joins a batch synchronously, if it can. The core then sees that the next attempt needs no further connection. */

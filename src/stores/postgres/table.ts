@@ -139,7 +139,7 @@ export class Table {
       const locker = blocked && key && (await this.#lockerOf(key));
       if (locker && locker === blocked?.locker) throw blocked.error;
       try {
-        // A batch would skip the locked row instead of waiting for it.
+        // In a batch, each retry would hold up the other locks again.
         return await (blocked
           ? this.sender.sendAlone(operation, values)
           : this.sender.send(operation, values));

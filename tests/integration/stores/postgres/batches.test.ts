@@ -260,11 +260,9 @@ test('the grants of a batch in a leaked transaction do not count', async (t) => 
   t.after(() => sql.end());
   const store = new PostgresStore(sql, options);
   await sql`BEGIN`;
-  const outcomes = await Promise.allSettled(newNames(10).map((name) => tryAcquire(store, name)));
-  const refusals = outcomes.map((each) => Object(each).reason?.refusal);
-  assert.deepEqual(refusals, Array(10).fill('uncommitted'));
+  const refused = (name: string) => assert.rejects(store.acquire(name, 'a', 1), /open transaction/);
+  await Promise.all(newNames(10).map(refused));
   await sql`ROLLBACK`;
-  await settled(store);
 });
 
 describe("a client that chooses the tenant's database by the async context gets no batches", () => {
@@ -392,4 +390,32 @@ test('a batch that hangs frees the room of one attempt when it is written off', 
     await new Promise(setImmediate);
   }
   assert.ok(sent.callCount() < 105, `${sent.callCount()} attempts`);
+});
+
+test('attempts are batched again after one has hung', async (t) => {
+  const pool = poolOfTwo(t);
+  const store = new PostgresStore(pool, { timeout: 1_000 });
+  await releaseEach(await tryEach(store, newNames(2)));
+  const hanging = t.mock.method(store, 'acquire', () => new Promise(() => {}));
+  await assert.rejects(tryAcquire(store, randomUUID()));
+  hanging.mock.restore();
+  const works = () =>
+    tryEach(store, newNames(1)).then(
+      (leases) => releaseEach(leases).then(() => true),
+      () => false,
+    );
+  await eventually('the attempt is written off', works);
+  await releaseEach(await inRequests(10, () => tryEach(store, newNames(100))));
+});
+
+test('a batch that has waited for a whole timeout is not sent', async (t) => {
+  const pool = poolOfTwo(t);
+  const store = new PostgresStore(pool, { timeout: 500 });
+  const taken = [await pool.connect(), await pool.connect()];
+  const releases = Promise.allSettled(newNames(1_000).map((name) => store.release(name, 'a')));
+  await new Promise(setImmediate);
+  await assert.rejects(store.acquire(randomUUID(), 'a', 1), /no connection within 500 ms/);
+  for (const client of taken) client.release();
+  await releases;
+  await store.settled();
 });
