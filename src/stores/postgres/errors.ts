@@ -37,10 +37,11 @@ export function isAnswer(error: unknown): boolean {
 /**
  * Whether the server has rolled a statement back for a reason that may lie in one of its rows, such as a constraint, a
  * trigger or a lock timeout. A trigger may raise any code, so this lists the codes that concern the session, the table
- * or the server instead. 42501 is the exception in its class, since a row security policy raises it.
+ * or the server instead. 42501 is the exception in its class, since a row security policy raises it. After an
+ * internal error (XX), as from a pooler, the statement may even have been committed.
  */
 export const mayConcernOneRow = (error: unknown) =>
-  isAnswer(error) && !/^(0A|25|28|3[DF]|42(?!501)|5[38])/.test(Object(error).code);
+  isAnswer(error) && !/^(0A|25|28|3[DF]|42(?!501)|5[38]|XX)/.test(Object(error).code);
 
 /** The properties in which libraries keep the error of their driver. */
 const wrappings = ['meta', 'cause', 'driverError', 'driverAdapterError', 'parent'];
