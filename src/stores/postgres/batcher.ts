@@ -42,7 +42,7 @@ interface Settings {
   connections(): number;
   /** The batches in flight may hang. So if none has been sent for this long, the next one goes anyway. */
   readonly maxLingerMs: number;
-  /** A batch fails if all its requests have waited for this many milliseconds, since their callers have left. */
+  /** The store's time limit, in milliseconds. */
   readonly timeout: number;
 }
 
@@ -55,8 +55,6 @@ export class Batcher {
   /** The batches of attempts that have not ended. */
   readonly #attempts = new Set<Batch>();
   #lingerTimer: unknown;
-  /** Whether the queue waits for a connection. Otherwise only a blocked event loop has delayed it. */
-  #isHeldBack = false;
   #inFlight = 0;
 
   constructor(settings: Settings) {
@@ -113,13 +111,11 @@ export class Batcher {
     const { connections, maxLingerMs } = this.#settings;
     for (let [first] = this.#queue; first; [first] = this.#queue) {
       if (this.#inFlight >= connections() && !this.#hasTimedOut(first)) {
-        this.#isHeldBack = true;
         this.#lingerTimer ??= clock.setTimer(this.#onStall, maxLingerMs, 'idle');
         return;
       }
       this.#sendFirst();
     }
-    this.#isHeldBack = false;
   };
 
   readonly #onStall = (): void => {
@@ -127,8 +123,9 @@ export class Batcher {
     this.#drain();
   };
 
-  #hasTimedOut({ joinedAt }: Batch): boolean {
-    return this.#isHeldBack && clock.monotonic() > joinedAt + this.#settings.timeout;
+  /** A late attempt would take a lock for a caller that has left, whereas a late release is still wanted. */
+  #hasTimedOut({ kind, joinedAt }: Batch): boolean {
+    return kind.isAttempt && clock.monotonic() > joinedAt + this.#settings.timeout;
   }
 
   #sendFirst(): void {

@@ -408,11 +408,11 @@ test('attempts are batched again after one has hung', async (t) => {
   await releaseEach(await inRequests(10, () => tryEach(store, newNames(100))));
 });
 
-test('a batch that has waited for a whole timeout is not sent', async (t) => {
+test('after a whole timeout in the queue, releases are still sent, but attempts are not', async (t) => {
   const pool = poolOfTwo(t);
   const store = new PostgresStore(pool, { timeout: 500 });
   const taken = [await pool.connect(), await pool.connect()];
-  const releases = Promise.allSettled(newNames(1_000).map((name) => store.release(name, 'a')));
+  const releases = Promise.all(newNames(1_000).map((name) => store.release(name, 'a')));
   await new Promise(setImmediate);
   await assert.rejects(store.acquire(randomUUID(), 'a', 1), /no connection within 500 ms/);
   for (const client of taken) client.release();
