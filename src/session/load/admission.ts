@@ -140,7 +140,7 @@ export class Admission {
   }
 
   get #hasRoom(): boolean {
-    return this.#inFlight.length < this.#limit;
+    return this.#inFlight.length === 0 || this.#inFlight.length < this.#limit;
   }
 
   get #limit(): number {

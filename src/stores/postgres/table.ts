@@ -78,12 +78,12 @@ export class Table {
    * Sends an operation's statement, with `values` as $1, $2 and so on, followed by `lock_timeout`. Rejects if it has
    * granted or extended a lease in a transaction that is not committed.
    */
-  async run(name: OperationName, ...values: string[]): Promise<Rows> {
+  run(name: OperationName, ...values: string[]): Promise<Rows> {
     const operation: Operation = operations[name];
     const end = clock.monotonic() + this.#timeout;
+    const send = () => this.#retryIfRolledBack(this.#sendUnlessBlocked(operation, values), end);
     const beforeGrant = operation.isGrant && this.#access.commitGuard?.beforeGrant;
-    if (beforeGrant) await beforeGrant();
-    return this.#retryIfRolledBack(this.#sendUnlessBlocked(operation, values), end);
+    return beforeGrant ? beforeGrant().then(send) : send();
   }
 
   /** @param end when to give up, by the monotonic clock. */
