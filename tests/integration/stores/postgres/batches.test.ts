@@ -181,11 +181,12 @@ describe('the other locks of a batch go on', () => {
     const leases = await tryEach(store, names);
     const transaction = await lockRows(t, names.slice(0, 10));
     const extensions = leases.map((lease) => lease.extend());
+    const extended = Promise.allSettled(extensions);
     await Promise.all(extensions.slice(10));
     const releases = leases.map((lease) => lease.release());
     assert.ok(!(await Promise.all(releases.slice(10))).includes(false));
     await transaction.query('COMMIT');
-    await Promise.allSettled(extensions);
+    await extended;
     assert.ok(!(await Promise.all(releases)).includes(false));
   });
 
